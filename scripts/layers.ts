@@ -190,6 +190,7 @@ export const PLANNER_LAYERS: Layers = [
   ['changes/tls/', 'rotation of certificates and CAs'],
   ['changes/exposure/', 'public routes and horizons'],
   ['changes/rollout/', 'restarts, upgrades, run-time settings, FCV, oplog size and switchovers'],
+  ['changes/compaction/', 'returning unused disk space'],
   ['changes/balancer/', 'stopping the balancer for a rollout or on request'],
   ['changes/shardRemoval/', 'draining and removing shards'],
   ['changes/keyfile/', 'keyfile rotation'],
@@ -309,6 +310,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/shardRemoval/', 'inspecting, draining and removing shards'],
     ['features/stuckWork/', 'index builds and chunk migrations that cannot finish'],
     ['features/monitor/', 'metrics, logs, slow queries and current operations'],
+    ['features/compaction/', 'returning unused disk space'],
     ['features/integrity/', 'damaged files and rollbacks'],
     ['features/profiler/', "borrowing and restoring a member's profiler"],
     ['features/settings/', 'changes without restarts'],
@@ -383,6 +385,7 @@ export const PLANNER_UNIONS: readonly string[] = [
   'core/inputs/state.ts',
   'core/inputs/observed.ts',
   'core/decisions.ts',
+  'core/operations/types.ts',
 ];
 
 /** PBM is a leaf. A folder named `pbm` is imported only from another such folder, and from these lists and adapters. */

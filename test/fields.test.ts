@@ -27,6 +27,7 @@ import { formatPath, isMap, type Loose, valueAt } from '../src/model/schema/path
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/schema/shapes.ts';
 import { UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
 import { databaseKeyOf } from '../src/mongodb/effects/protection/backup/catalog/objects.ts';
+import { checkProtection } from '../src/mongodb/effects/protection/backup/storage/storageLocks.ts';
 import {
   folderOf,
   keySecretsOf,
@@ -70,6 +71,7 @@ interface Subject {
 const SAMPLES: Loose = {
   additionalMongodConfig: { 'net.maxIncomingConnections': 500 },
   acknowledgedAdvisories: ['CVE-2025-14847'],
+  asOf: '2020-01-01T00:00:00Z',
   autoReplaceAfter: '30m',
   cpu: '2',
   shutdownTimeout: '20s',
@@ -89,10 +91,12 @@ const SAMPLES: Loose = {
   cron: '0 3 * * 1',
   duration: '3h',
   failureDomains: { rack: 'r1' },
+  fallback: false,
   featureCompatibilityVersion: '7.0',
   healthMaxAge: '1h',
   maxBytesPerSecond: '50Mi',
   maxParallelShards: '100%',
+  maxSize: '1Ti',
   memory: '4Gi',
   oplogSpan: '1m',
   recoveryWindow: '7d',
@@ -208,6 +212,41 @@ function databaseEffect(object: StoredObject<'MongoDB'>): unknown {
   };
 }
 
+/** The commands that a check sends about the locks of a bucket with a default retention. */
+async function lockCommands(object: StoredObject<'BackupStorage'>): Promise<readonly string[]> {
+  const kinds: string[] = [];
+  const run = async ({ kind }: { kind: string }) => {
+    kinds.push(kind);
+    return { ok: true, protection: { lock: { mode: 'COMPLIANCE', days: 30 } } };
+  };
+  await checkProtection({ storages: { run }, object, backups: [], now: 1e12 } as never);
+  return kinds;
+}
+
+const snapshotOn = (storage: string): Loose => ({
+  metadata: { namespace: 'default', name: storage, annotations: {}, deletionTimestamp: null },
+  spec: { type: 'snapshot', mongodbResourceRef: { name: 'orders' } },
+  status: {
+    storage,
+    state: 'Succeeded',
+    continuous: true,
+    prefix: 'orders',
+    source: { name: 'orders', replicaSets: [] },
+    restoreTo: '2019-01-01T00:00:00Z',
+    restorableUntil: '2021-01-01T00:00:00Z',
+    oplogPosition: storage === 'main' ? '1577836800:1' : '1546300800:1',
+  },
+});
+
+/** A database with a snapshot on each of two storages. */
+const TWO_STORAGES = {
+  informer: {
+    get: ({ kind }: { kind: string }) => (kind === 'Backup' ? snapshotOn('main') : null),
+    all: () => [],
+  },
+  backupIndex: { backupsNaming: () => ['main', 'offsite'].map(snapshotOn) },
+};
+
 /** Where the members of a new replica set go. */
 async function hostEffect({ spec }: StoredObject): Promise<unknown> {
   const key = { kind: 'Host', namespace: 'default', name: 'db2' };
@@ -279,13 +318,19 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
     {
       ...spec,
       maintenance: { interruption: 'Allowed' },
-      backup: { storage: 'main', recoveryWindow: '14d', archiveInterval: '5s' },
+      backup: {
+        storage: 'main',
+        recoveryWindow: '14d',
+        archiveInterval: '5s',
+        copies: [{ storage: 'offsite', recoveryWindow: '35d' }],
+      },
     },
   ],
   effect: databaseEffect,
   warns: [
     'persistent',
     'storage.class',
+    'storage.maxSize',
     'placement.spread',
     ...(spec['type'] === 'ShardedCluster' ? [] : ['maintenance.shardRemoval']),
     ...warns,
@@ -376,7 +421,8 @@ const SUBJECTS: readonly Subject[] = [
         encryption: { passwordSecretKeyRef: { name: 'password' } },
       })),
     ],
-    effect: (storage: StoredObject<'BackupStorage'>) => [
+    effect: async (storage: StoredObject<'BackupStorage'>) => [
+      await lockCommands(storage),
       folderOf(
         { prefix: '', path: '/', ...(storage.spec as object) } as unknown as BackupStorage['spec'],
         'db',
@@ -399,7 +445,7 @@ const SUBJECTS: readonly Subject[] = [
     spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
     effect: (restore: StoredObject<'Restore'>) => [
       databaseKeyOf(restore),
-      observeRestores({ informer: { get: () => null } } as never, restore, {} as State, [restore]),
+      observeRestores(TWO_STORAGES as never, restore, {} as State, [restore]),
     ],
   },
   {

@@ -45,6 +45,7 @@ const SUMMARY = {
   health: true,
   version: true,
   votes: true,
+  nearlyFullBytes: true,
 } as const;
 
 const belay = mongodbStatusSchema

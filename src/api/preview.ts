@@ -49,6 +49,14 @@ export const plan = named('Plan', {
   warnings: list(warning),
   waits: list(object({ on: text, detail: text })).exactOptional(),
   converges: flag,
+  compaction: object({
+    collections: list(object({ namespace: text, bytes: number, reusableBytes: number })),
+    message: text,
+  })
+    .exactOptional()
+    .describe(
+      'For a compaction: the largest collections with unused space, on one member of each replica set.',
+    ),
   rehearsal: object({
     name: text.exactOptional(),
     regressions: flag.exactOptional(),

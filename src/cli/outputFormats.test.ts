@@ -54,13 +54,14 @@ test('explain supports -o json and yaml, and lists subfields with -o name', asyn
     fields: [
       { name: 'size', default: '10Gi', description: expect.stringContaining('Size') },
       { name: 'class' },
+      { name: 'maxSize' },
     ],
   });
   expect((await cli.belay(['explain', 'mongodb.spec.platform', '-o', 'yaml'])).out).toMatch(
     /accepted:\n {2}- hosts\n/,
   );
   expect((await cli.belay(['explain', 'mongodb.spec.storage', '-o', 'name'])).out).toBe(
-    'spec.storage.size\nspec.storage.class\n',
+    'spec.storage.size\nspec.storage.class\nspec.storage.maxSize\n',
   );
   expect((await cli.belay(['explain', '-o', 'name'])).out).toMatch(/^mongodb\n/);
 });

@@ -2,6 +2,12 @@ import { z } from 'zod';
 import { list, number, text } from './schema.ts';
 
 export const LARGEST_COLLECTIONS = 5;
+/** The plan of a compaction measures this many of the largest collections. */
+export const PLANNED_COLLECTIONS = 50;
+
+/** The files of a collection and its indexes, and the part of them that `compact` can return. */
+export const collectionSpace = z.object({ namespace: text, bytes: number, reusableBytes: number });
+export type CollectionSpace = Readonly<z.output<typeof collectionSpace>>;
 
 /** What takes the space on the file system of a member's volume. */
 export const diskUsage = z.object({
@@ -14,7 +20,11 @@ export const diskUsage = z.object({
   /** Everything else, including other members and reserved blocks. */
   otherBytes: number,
   /** The largest first, each with its indexes. Empty if the member does not answer. */
-  collections: list(z.object({ namespace: text, bytes: number, reusableBytes: number }), LARGEST_COLLECTIONS),
+  collections: list(collectionSpace, LARGEST_COLLECTIONS),
+  /** The part of `workBytes` that the logs take. Absent for older agents. */
+  logBytes: number.exactOptional(),
+  /** The largest preserved directories on this file system. They are a part of `otherBytes`. Absent for older agents. */
+  preserved: list(z.object({ path: text, bytes: number, at: number }), LARGEST_COLLECTIONS).exactOptional(),
 });
 export type DiskUsage = Readonly<z.output<typeof diskUsage>>;
 

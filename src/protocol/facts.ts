@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { TLS_MODES } from '../model/kinds/security.ts';
 import { backupFacts } from './backups.ts';
+import { compactionReport } from './compaction.ts';
 import { dataFacts } from './dataDirectory.ts';
 import { expiryFacts } from './expiry.ts';
 import { exposureFacts, type Horizons } from './exposure.ts';
@@ -352,6 +353,8 @@ export const memberFacts = object({
   expiry: expiryFacts.exactOptional(),
   /** Present while the agent has the job of a migration. */
   migration: migrationReport.exactOptional(),
+  /** The agent's last job of a compaction. */
+  compaction: compactionReport.exactOptional(),
   exposure: exposureFacts.exactOptional(),
   /** Absent if there is none, and for older agents. */
   stuckWork: stuckWorkFacts.exactOptional(),

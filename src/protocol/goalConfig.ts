@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { TLS_MODES } from '../model/kinds/security.ts';
 import { CLUSTER_AUTH_MODES } from '../model/mongodb/clusterAuth.ts';
 import { backupCommands, backupDatabaseCommands } from './backups.ts';
+import { compactionCommands } from './compaction.ts';
 import { databaseSettingsCommands } from './databaseSettings.ts';
 import { dataCheckCommands } from './dataCheck.ts';
 import { dataDirectoryCommands, dataGoal } from './dataDirectory.ts';
@@ -231,6 +232,7 @@ export const memberCommand = union('kind', {
   ...recoveryCommands,
   setTtls: setTtlsFields,
   ...migrationCommands,
+  ...compactionCommands,
 });
 export type MemberCommand = z.output<typeof memberCommand>;
 export type CommandOf<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
 import { type CollationUse, collationUseSchema } from '../model/mongodb/collation.ts';
 import { copySpace } from './copySpace.ts';
-import { collectionFiles, diskUsage } from './diskUsage.ts';
+import { collectionFiles, collectionSpace, diskUsage } from './diskUsage.ts';
 import { login } from './login.ts';
 import { currentOp } from './queries.ts';
 import {
@@ -61,6 +61,8 @@ export const monitorQuery = union('kind', {
   /** Each namespace is `db.collection` or `db.*`. */
   collectionFiles: { serviceId: text, namespaces: list(text) },
   copySpace: { serviceId: text, namespaces: list(text) },
+  /** `namespaces` is as in the command `compact`. */
+  collectionSpace: { serviceId: text, namespaces: list(text) },
   log: { serviceId: text, tail: z.int().min(0).max(MAX_LOG_LINES), cursor },
   logRange: { serviceId: text, ...rangeFields },
   slowQueries: { serviceId: text, since: number },
@@ -160,6 +162,7 @@ const resultSchemas = {
   diskUsage: z.object({ usage: diskUsage.nullable() }),
   collectionFiles,
   copySpace,
+  collectionSpace: list(collectionSpace),
   log: logPage,
   logRange: logPage,
   slowQueries: slowShapes,

@@ -7,6 +7,7 @@ import { s3Files } from '../../src/backup/storage/s3.ts';
 import type { MongoDBStatus } from '../../src/model/index.ts';
 import { documentOf } from '../support/backups.ts';
 import { nextSecond } from '../support/bank.ts';
+import { operate } from '../support/kubernetes/adoption.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
@@ -149,6 +150,8 @@ describe.skipIf(ownCluster() === undefined)('a recovery window in pods', () => {
     expect((await belay.get('restores.belay.dev/copy')).status).toMatchObject({ storage: 'offsite' });
     expect(await (await items()).distinct('_id')).toEqual([1, 2, 4]);
   });
+
+  test('an Operation compacts the members', () => operate(belay, 'orders', 'Compact'));
 
   test('new pods are seeded from a snapshot, also if one is deleted meanwhile', async () => {
     await untilRestorable(await nextSecond());

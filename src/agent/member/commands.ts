@@ -55,6 +55,8 @@ export class MemberCommands {
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);
     if (command.kind === 'setExpiry') return this.#setExpiry(command);
     if (command.kind === 'setTtls') return setTtls(liveDatabase(config, command.router), command);
+    if (command.kind === 'compact') return Promise.resolve(this.#parts.compaction.start(command));
+    if (command.kind === 'stopCompaction') return Promise.resolve(this.#parts.compaction.stop());
     if (command.kind === 'startMove') return Promise.resolve(this.#parts.drain.startMove(command));
     return this.#queue.run(options.stepId, command.kind, () =>
       command.kind === 'applySettings'

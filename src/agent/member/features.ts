@@ -1,6 +1,8 @@
 /** Builds the parts of a member that carry out the control plane's commands. */
+
 import { internalLogin, memberEndpoint } from '../core/database/mongo.ts';
 import { BACKUP_DIRECTORY } from '../features/backup/methods.ts';
+import { MemberCompaction } from '../features/compaction/memberCompaction.ts';
 import { MemberMigration } from '../features/migration/memberMigration.ts';
 import { endSamplingOn, removeSamples } from '../features/profiler/members.ts';
 import { MemberExpiry } from '../features/settings/memberExpiry.ts';
@@ -19,6 +21,7 @@ export interface MemberFeatures {
   readonly backups: MemberBackups;
   readonly recoveries: Recoveries;
   readonly migration: MemberMigration;
+  readonly compaction: MemberCompaction;
   readonly settings: MemberSettings;
   readonly expiry: MemberExpiry;
   readonly drain: ShardDrain;
@@ -32,6 +35,9 @@ interface Parts {
   /** Called when a backup method no longer keeps mongod stopped. */
   readonly released: () => void;
 }
+
+const dataPathOf = ({ inventory, service }: MemberContext): string =>
+  inventory.dataPath(service()?.volumeId ?? '');
 
 const memberAccess = ({ clients, config }: MemberContext, backups: MemberBackups): MemberAccess => ({
   client: (peer) => {
@@ -65,6 +71,7 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
       },
     }),
     migration: new MemberMigration(context),
+    compaction: new MemberCompaction({ ...context, dataPath: () => dataPathOf(context) }),
     settings: new MemberSettings({
       ...context,
       supervisor,
@@ -85,8 +92,8 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
 }
 
 function memberBackups(context: MemberContext, { process, released }: Parts): MemberBackups {
-  const { paths, inventory, executables, service, config, database, pid, restic, changed, log } = context;
-  const dataPath = (): string => inventory.dataPath(service()?.volumeId ?? '');
+  const { paths, executables, service, config, database, pid, restic, changed, log } = context;
+  const dataPath = (): string => dataPathOf(context);
   return new MemberBackups({
     ...context.backupTools,
     config,

@@ -132,7 +132,7 @@ export class Member {
 
   get facts(): MemberFacts {
     const { supervisor, observer, work } = this.process;
-    const { certificate, backups, expiry, migration, recoveries } = this.features;
+    const { certificate, backups, compaction, expiry, migration, recoveries } = this.features;
     return {
       serviceId: this.#context.serviceId,
       configVersion: supervisor.configVersion,
@@ -147,6 +147,7 @@ export class Member {
       ...backups.facts,
       ...expiry.facts,
       ...migration.facts,
+      ...compaction.facts,
       ...supervisor.killed,
       ...supervisor.crash,
       ...(this.#resumingSince !== null && { resumingSince: this.#resumingSince }),
@@ -309,6 +310,7 @@ export class Member {
     const unlocked = this.features.backups.close();
     void this.features.recoveries.close();
     this.features.migration.stop();
+    this.features.compaction.stop();
     this.process.close();
     return unlocked;
   }

@@ -39,6 +39,8 @@ export async function answerMonitor(
       return diagnostics.collectionFiles(query.namespaces);
     case 'copySpace':
       return diagnostics.copySpace(query.namespaces);
+    case 'collectionSpace':
+      return diagnostics.collectionSpace(query.namespaces);
     case 'slowQueries':
       return diagnostics.slowQueries(query.since);
     case 'indexEstimates':

@@ -29,7 +29,7 @@ export const copiedFields = <T extends { readonly [field in CopiedField]?: unkno
 
 export type MemberSummary = Pick<
   MemberStatus,
-  'name' | 'replicaSet' | 'state' | 'health' | 'version' | 'votes'
+  'name' | 'replicaSet' | 'state' | 'health' | 'version' | 'votes' | 'nearlyFullBytes'
 >;
 
 /** Without lag and times, which would make every poll a write to Kubernetes. */
@@ -40,6 +40,7 @@ export const memberSummary = ({
   health,
   version,
   votes,
+  nearlyFullBytes,
 }: MemberStatus): MemberSummary => ({
   name,
   replicaSet,
@@ -47,4 +48,5 @@ export const memberSummary = ({
   health,
   version,
   votes,
+  nearlyFullBytes,
 });

@@ -127,7 +127,16 @@ const common = {
   platform: z.enum(PLATFORMS).default('hosts').describe('Platform that runs the members.'),
   kubernetes: kubernetesSchema.optional().describe('Processes in pods. Set only by the Ops Manager API.'),
   resources: resourcesSchema.prefault({}).describe('CPU and memory per member.'),
-  storage: storageSchema.prefault({}).describe('Data volume of each member.'),
+  storage: storageSchema
+    .extend({
+      maxSize: bytesText()
+        .optional()
+        .describe(
+          'On Kubernetes and Zerops, Belay expands volumes that are 80 % full by half, up to this size.',
+        ),
+    })
+    .prefault({})
+    .describe('Data volume of each member.'),
   exposure: exposureSchema
     .optional()
     .describe('External access to the database. If omitted, the database is private.'),

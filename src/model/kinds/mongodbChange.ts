@@ -202,7 +202,7 @@ function largestVolume(before: Loose, roles: readonly string[]): { member: strin
 }
 
 /** In the largest unit that gives a whole number, as sizes are written in documents. */
-function sizeText(bytes: number): string {
+export function sizeText(bytes: number): string {
   const units = ['', 'Ki', 'Mi', 'Gi', 'Ti', 'Pi'];
   let [size, unit] = [bytes, 0];
   while (size >= 1024 && size % 1024 === 0 && unit < units.length - 1) [size, unit] = [size / 1024, unit + 1];

@@ -97,6 +97,10 @@ export const memberStatusSchema = z.strictObject({
     .string()
     .optional()
     .describe('sendKeyFile, sendX509 or x509, as the process reports it. Absent for keyFile, or if unknown.'),
+  nearlyFullBytes: z
+    .number()
+    .optional()
+    .describe("Size of the volume's file system, in bytes. Present while it is more than 80 % full."),
   volumeBytes: z
     .number()
     .optional()

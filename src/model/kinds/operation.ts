@@ -11,6 +11,7 @@ import {
 } from '../schema/fields.ts';
 import { commonStatus, envelope } from '../schema/meta.ts';
 import { cutoverFields } from './migration.ts';
+import { MAX_NAMESPACES } from './restoreNames.ts';
 
 const target = {
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB that the operation applies to.'),
@@ -42,6 +43,15 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
       .boolean()
       .optional()
       .describe("Delete the member's data before the initial sync instead of after it."),
+  }),
+  z.strictObject({
+    type: z.literal('Compact').describe(TYPE_TEXT),
+    ...target,
+    collections: z
+      .array(someText().regex(/^[^.]+\..+$/, 'must be db.collection or db.*, such as shop.orders'))
+      .max(MAX_NAMESPACES)
+      .optional()
+      .describe('Collections to compact, "db.collection" or "db.*". By default, all but those of local.'),
   }),
   z.strictObject({ type: z.literal('Switchover').describe(TYPE_TEXT), ...target, member }),
   z.strictObject({
@@ -153,6 +163,7 @@ export type OperationType = OperationSpec['type'];
 export const KUBERNETES_OPERATIONS = [
   'Restart',
   'Resync',
+  'Compact',
   'Switchover',
   'Replace',
   'ForceReconfig',

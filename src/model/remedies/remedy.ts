@@ -16,6 +16,7 @@ type Action =
   | { readonly action: 'RestartMembers'; readonly member?: string }
   | { readonly action: 'ReplaceMember'; readonly member: string }
   | { readonly action: 'ResyncMember'; readonly member: string }
+  | { readonly action: 'Compact'; readonly collection?: string }
   | { readonly action: 'DeclareHostLost'; readonly host: string; readonly member?: string }
   | { readonly action: 'ForceReconfig' }
   /** Belay forces no configuration on a replica set that it shares with external members. */
@@ -74,6 +75,7 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   RestartMembers: 0,
   ReplaceMember: 0,
   ResyncMember: 0,
+  Compact: 0,
   DeclareHostLost: 1,
   ForceReconfig: 2,
   ForceReconfigManually: 2,
@@ -172,6 +174,8 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
       return belay(namespace, 'replace', name, remedy.member);
     case 'ResyncMember':
       return belay(namespace, 'resync', name, remedy.member);
+    case 'Compact':
+      return belay(namespace, 'compact', name, ...option('--collection', remedy.collection));
     case 'DeclareHostLost':
       return belay(null, 'host', 'lost', remedy.host);
     case 'ForceReconfig':
@@ -295,6 +299,8 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
       return operation('Replace', { member: remedy.member });
     case 'ResyncMember':
       return operation('Resync', { member: remedy.member });
+    case 'Compact':
+      return operation('Compact', { collections: remedy.collection && [remedy.collection] });
     case 'DeclareHostLost':
       return remedy.member === undefined
         ? null

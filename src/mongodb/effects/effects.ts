@@ -7,6 +7,7 @@ import type { Step } from '../plan/core/decisions.ts';
 import { isInfrastructure } from '../plan/core/state.ts';
 import type { Desired, State } from '../plan/core/types.ts';
 import { BALANCER_EFFECTS } from './changes/balancer/steps.ts';
+import { COMPACTION_EFFECTS } from './changes/compaction/steps.ts';
 import { EXPOSURE_EFFECTS } from './changes/exposure/steps.ts';
 import { ROLLOUT_EFFECTS } from './changes/rollout/steps.ts';
 import { SHARD_REMOVAL_EFFECTS } from './changes/shardRemoval/steps.ts';
@@ -34,6 +35,7 @@ const EFFECTS: EffectTable<Step> = {
   ...MIGRATION_EFFECTS,
   ...BACKUP_EFFECTS,
   ...ROLLOUT_EFFECTS,
+  ...COMPACTION_EFFECTS,
   ...USER_EFFECTS,
   ...TLS_EFFECTS,
   ...EXPOSURE_EFFECTS,

@@ -4,6 +4,7 @@ import type { Millis } from '../../base/units.ts';
 import { editSpec } from '../../model/remedies/remedy.ts';
 import { planBalancer } from './changes/balancer/balancer.ts';
 import { planClusterAuth } from './changes/clusterAuth/mode.ts';
+import { planCompaction, planCompactionStop } from './changes/compaction/planner.ts';
 import { planHorizons } from './changes/exposure/planHorizons.ts';
 import { planExposureObstacles, planRoutes } from './changes/exposure/routes.ts';
 import { planFcv } from './changes/rollout/fcv.ts';
@@ -168,6 +169,7 @@ const CHANGES: readonly Planner[] = [
   planSettings,
   planBalancer,
   planRollout,
+  planCompaction,
   planShardRemoval,
 ];
 
@@ -201,6 +203,7 @@ const CONCURRENT: readonly ((input: PlannerInput, others: Plan) => Plan)[] = [
   planRehearsals,
   planProofs,
   planMigrationJob,
+  (input, others) => planCompactionStop(input, others, definitionOf),
 ];
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */

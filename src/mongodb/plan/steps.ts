@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../base/units.ts';
 import { BALANCER_STEPS } from './changes/balancer/steps.ts';
+import { COMPACTION_STEPS } from './changes/compaction/steps.ts';
 import { EXPOSURE_STEPS } from './changes/exposure/steps.ts';
 import { ROLLOUT_STEPS } from './changes/rollout/steps.ts';
 import { SHARD_REMOVAL_STEPS } from './changes/shardRemoval/steps.ts';
@@ -39,6 +40,7 @@ export const STEPS: StepTable<Step> = {
   ...BACKUP_STEPS,
   ...MEMBERSHIP_STEPS,
   ...ROLLOUT_STEPS,
+  ...COMPACTION_STEPS,
   ...USER_STEPS,
   ...TLS_STEPS,
   ...EXPOSURE_STEPS,

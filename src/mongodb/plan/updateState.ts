@@ -4,6 +4,7 @@ import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import type { OperationFacts } from '../../protocol/facts.ts';
 import { updateClusterAuth } from './changes/clusterAuth/mode.ts';
+import { trackCompaction } from './changes/compaction/operation.ts';
 import { recordSuppliedNames, updateExposure } from './changes/exposure/policy.ts';
 import { updateKeyfile } from './changes/keyfile/keyfile.ts';
 import { updateGoal } from './changes/rollout/goal.ts';
@@ -90,6 +91,7 @@ const UPDATES: readonly StateUpdate[] = [
   trackTerms,
   trackCollectionRestores,
   updateMigration,
+  trackCompaction,
   updateOperations,
   updateExposure,
   pruneSettingsRetries,

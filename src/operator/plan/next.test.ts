@@ -193,6 +193,30 @@ test('B2.8 a blocked database is Failed, unless it only waits for its pods', () 
   expect(phases).toEqual(['Failed', 'Pending']);
 });
 
+test('under spec.storage.maxSize, the claims of a replica set grow together, and the StatefulSet stays', () => {
+  const db = database({ storage: { size: '10Gi', maxSize: '20Gi' } });
+  const expansions = (sizes: readonly string[], nearlyFullGib?: number): readonly string[] => {
+    const observed = settled(db);
+    const memberStates = [{ name: 'db-0', nearlyFullBytes: nearlyFullGib && nearlyFullGib * 2 ** 30 }];
+    const claims = sizes.map((storage, i) =>
+      object('PersistentVolumeClaim', `data-db-${i}`, {
+        spec: { resources: { requests: { storage } } },
+        status: { capacity: { storage } },
+      }),
+    );
+    const goal = { ...observed.goal, belay: { ...observed.goal.belay!, memberStates } };
+    return plan(db, { ...observed, goal, claims }).actions.map(
+      (action) => `${action.object.metadata.name} ${'size' in action && action.size}`,
+    );
+  };
+  expect(expansions(['10Gi', '10Gi'])).toEqual([]);
+  expect(expansions(['10Gi', '10Gi'], 9.8)).toEqual(['data-db-0 15Gi', 'data-db-1 15Gi']);
+  expect(expansions(['15Gi', '15Gi'], 9.8)).toEqual([]);
+  expect(expansions(['15Gi', '10Gi'])).toEqual(['data-db-1 15Gi']);
+  expect(expansions(['15Gi', '15Gi'], 14.7)).toEqual(['data-db-0 20Gi', 'data-db-1 20Gi']);
+  expect(expansions(['20Gi', '20Gi'], 19.6)).toEqual([]);
+});
+
 test('B2.9 expands claims, waits for their capacity, then orphans the StatefulSet', () => {
   const large = database({ podSpec: volume('2Gi') });
   const withClaim = (request: string, capacity: string): Observed => ({

@@ -1,4 +1,5 @@
 /** Decides what a reconcile of a MongoDB does next, from the desired and the observed state alone. */
+
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import { parallelShardsOf } from '../../model/kinds/parallelShards.ts';
@@ -23,6 +24,7 @@ import type { Database, Group } from './database.ts';
 import { isDeleting, type KubeObject, type Manifest, STATEFULSET_LABEL } from './objects.ts';
 import { hasDataAtRoot } from './opsManagerPod.ts';
 import { isObserved, isRunning, isUpdated, type NotReady, notReady } from './pods.ts';
+import { reportedIn } from './reported.ts';
 import { planRollout, type Rollout, type Workload } from './rollout.ts';
 import { type BlockedScaleUp, blockedScaleUp } from './scaleUp.ts';
 import { servicesOf } from './services.ts';
@@ -171,7 +173,8 @@ function planGroup(
   const idle = { holds, resizing: [], notReady: state === undefined ? [] : [state] };
   if (set === undefined || isDeleting(set)) return { ...idle, actions: [{ type: 'apply', object: desired }] };
 
-  const { claims, templateOutdated } = expansionOf(database, group, set, observed.claims);
+  const members = reportedIn(observed.goal.belay).memberStates;
+  const { claims, templateOutdated } = expansionOf(database, group, set, observed.claims, members);
   const resizing = templateOutdated || claims.length > 0 ? [group.name] : [];
   // Other changes go ahead while the claims grow.
   const object =

@@ -1,11 +1,17 @@
 /** Volume expansion, and the changes that existing StatefulSets cannot follow. */
+
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
+import { valueOr } from '../../base/result.ts';
+import { sizeText } from '../../model/kinds/mongodbChange.ts';
+import { grownSize } from '../../model/mongodb/volumeGrowth.ts';
 import { formatPath, isMap, type Loose, listAt, mapAt, valueAt } from '../../model/schema/paths.ts';
+import { parseBytes } from '../../model/schema/quantity.ts';
 import type { Database, Group } from './database.ts';
 import { contains, merge, quantity } from './merge.ts';
 import { range, STATEFULSET_LABEL } from './objects.ts';
 import { LAYOUT_ANNOTATION } from './opsManagerPod.ts';
+import type { Reported } from './reported.ts';
 import type { Claim, ClaimTemplate, StatefulSet } from './shapes.ts';
 import { claimTemplates, DOMAIN_ANNOTATION, TYPE_ANNOTATION } from './statefulSet.ts';
 
@@ -145,6 +151,7 @@ export function expansionOf(
   group: Group,
   set: StatefulSet,
   claims: readonly Claim[],
+  members: Reported['memberStates'],
 ): Expansion {
   const templates = claimTemplates(database, group);
   return {
@@ -152,15 +159,28 @@ export function expansionOf(
       (claim, index) => quantity(requestOf(claim)) > quantity(requestOf(storedTemplates(set)[index])),
     ),
     claims: templates.flatMap((template) => {
-      const size = requestOf(template);
       const names = range(group.size).map((ordinal) => `${nameOf(template)}-${group.name}-${ordinal}`);
+      const own = claims.filter((claim) => names.includes(nameOf(claim)));
+      const automatic = nameOf(template) === 'data' ? automaticSize(database, own, members) : 0;
+      const size = automatic > quantity(requestOf(template)) ? sizeText(automatic) : requestOf(template);
       // An unbound claim has no capacity and is expanded after it is bound.
-      return claims
-        .filter(
-          (claim) =>
-            names.includes(nameOf(claim)) && quantity(claim.status?.capacity?.storage) < quantity(size),
-        )
+      return own
+        .filter((claim) => quantity(claim.status?.capacity?.storage) < quantity(size))
         .map((claim) => ({ claim, size, requested: quantity(requestOf(claim)) >= quantity(size) }));
     }),
   };
+}
+
+/** Zero without `spec.storage.maxSize`. Only the claims grow, so a new member's claim follows those of its peers. */
+function automaticSize(
+  { model }: Database,
+  claims: readonly Claim[],
+  members: Reported['memberStates'],
+): number {
+  if (model.storage.maxSize === undefined) return 0;
+  const volumes = claims.map((claim) => ({
+    bytes: quantity(requestOf(claim)) || 0,
+    nearlyFullBytes: members.find(({ name }) => `data-${name}` === nameOf(claim))?.nearlyFullBytes,
+  }));
+  return grownSize(volumes, valueOr(parseBytes(model.storage.maxSize), 0));
 }

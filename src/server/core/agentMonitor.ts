@@ -18,6 +18,7 @@ const NEEDS: Readonly<Record<MonitorQuery['kind'], Feature>> = {
   diskUsage: 'history',
   collectionFiles: 'partialSnapshots',
   copySpace: 'copyGuard',
+  collectionSpace: 'compaction',
   log: 'monitor',
   logRange: 'queries',
   databases: 'queries',

@@ -175,6 +175,7 @@ const member = 'orders-1';
 const OPERATIONS: Readonly<Record<Exclude<OperationType, 'Suspend'>, readonly [object, string | null]>> = {
   Restart: [{}, null],
   Resync: [{ member }, null],
+  Compact: [{}, null],
   Switchover: [{ member }, null],
   RotateUsers: [{}, null],
   RotateKeyfile: [{}, null],

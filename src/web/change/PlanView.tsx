@@ -2,7 +2,7 @@ import { Group, Loader } from '@mantine/core';
 import type { ReactNode } from 'react';
 import { stringify } from 'yaml';
 import type { Plan, PlanStep, VotesRow } from '../../api/preview.ts';
-import { formatDuration } from '../../base/units.ts';
+import { formatBytes, formatDuration } from '../../base/units.ts';
 import { words } from '../ui/format.ts';
 import { Notice, Pill, Stat } from '../ui/parts.tsx';
 import { isDestructive, isDisruptive, isRestart, type StepProgress, stepTitle } from './steps.ts';
@@ -45,6 +45,16 @@ export const PlanView = ({ plan }: { plan: Plan }): ReactNode => (
     {plan.rehearsal && (
       <Notice tone={plan.rehearsal.regressions ? 'warn' : 'info'} title="Rehearsal">
         {plan.rehearsal.message} See the Rehearsals tab, or run <code>{plan.rehearsal.command}</code>.
+      </Notice>
+    )}
+    {plan.compaction && (
+      <Notice tone="info" title="Unused space">
+        {plan.compaction.collections.map(({ namespace, bytes, reusableBytes }) => (
+          <div key={namespace}>
+            <code>{namespace}</code> {formatBytes(reusableBytes)} of {formatBytes(bytes)}
+          </div>
+        ))}
+        {plan.compaction.message}
       </Notice>
     )}
     <Steps steps={plan.steps} />

@@ -40,6 +40,7 @@ export function Actions({ database }: DatabaseProps): ReactNode {
           {item('Restart', isBackupsOnly ? "Restart Belay's member" : 'Rolling restart')}
           {!isBackupsOnly && item('RotateUsers', 'Rotate system passwords')}
           {!isBackupsOnly && item('RotateKeyfile', 'Rotate the keyfile')}
+          {!isBackupsOnly && item('Compact', 'Compact')}
           {status?.balancer === 'on' && item('StopBalancer', 'Stop the balancer')}
           {status?.balancer === 'off' && item('StartBalancer', 'Start the balancer')}
           {status?.patch?.state === 'Failed' && item('RetryPatch', 'Retry the patch')}

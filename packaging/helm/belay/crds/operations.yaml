@@ -29,7 +29,7 @@ spec:
               required: [type]
               x-kubernetes-preserve-unknown-fields: true
               properties:
-                type: {description: Type of the operation., type: string, enum: [Restart, Resync, Switchover, Replace, ForceReconfig, RaiseFCV, RotateUsers, RotateKeyfile, OverrideWindows, StartBalancer, StopBalancer, ResumeExpiry, AcceptDataLoss, FinishAdoption, AbortAdoption, ResumeAdoption, Cutover, RestartMigration, RetryPatch, SkipPatch, RevertPatch, Cancel]}
+                type: {description: Type of the operation., type: string, enum: [Restart, Resync, Compact, Switchover, Replace, ForceReconfig, RaiseFCV, RotateUsers, RotateKeyfile, OverrideWindows, StartBalancer, StopBalancer, ResumeExpiry, AcceptDataLoss, FinishAdoption, AbortAdoption, ResumeAdoption, Cutover, RestartMigration, RetryPatch, SkipPatch, RevertPatch, Cancel]}
                 mongodbResourceRef:
                   description: The MongoDB that the operation applies to.
                   type: object
@@ -46,6 +46,11 @@ spec:
                   items: {type: string, minLength: 1}
                 member: {description: "Name of the member, such as orders-1.", type: string, minLength: 1}
                 discardData: {description: Delete the member's data before the initial sync instead of after it., type: boolean}
+                collections:
+                  description: Collections to compact, "db.collection" or "db.*". By default, all but those of local.
+                  maxItems: 1000
+                  type: array
+                  items: {type: string, minLength: 1, pattern: "^[^.]+\\..+$"}
                 users:
                   description: System users to include; all if empty.
                   type: array

@@ -59,6 +59,10 @@ function entriesIn(parent: string): readonly PreservedFiles[] {
   });
 }
 
+/** The preserved directories that may be on the file system of a volume. */
+export const preservedBeside = (paths: VolumePaths): readonly PreservedFiles[] =>
+  [paths.preserved, insideVolume(paths)].flatMap(entriesIn);
+
 /** The newest preserved directories of the host, oldest first. */
 export function listPreserved(layout: Layout): readonly PreservedFiles[] {
   const volumeIds = attempt(() => readdirSync(layout.volumes), []);

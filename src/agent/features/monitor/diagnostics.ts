@@ -11,7 +11,13 @@ import { namesIn } from '../../../collections/liveCatalog.ts';
 import { codeOf } from '../../../driver/command.ts';
 import type { CollationUse } from '../../../model/mongodb/collation.ts';
 import type { CopySpace } from '../../../protocol/copySpace.ts';
-import type { CollectionFiles, DiskUsage } from '../../../protocol/diskUsage.ts';
+import {
+  type CollectionFiles,
+  type CollectionSpace,
+  type DiskUsage,
+  LARGEST_COLLECTIONS,
+  PLANNED_COLLECTIONS,
+} from '../../../protocol/diskUsage.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { MAX_COLLECTION_NAMES } from '../../../protocol/monitor.ts';
 import type { CurrentOp } from '../../../protocol/queries.ts';
@@ -24,6 +30,7 @@ import type { Layout } from '../../core/layout.ts';
 import { killCurrentOp, readCurrentOps, type Server } from './currentOps.ts';
 import {
   CATALOG_TIME,
+  catalogFilter,
   readCollectionFiles,
   readCopySpace,
   readDirectorySizes,
@@ -171,6 +178,14 @@ export class Diagnostics {
     );
   }
 
+  collectionSpace(namespaces: readonly string[]): Promise<readonly CollectionSpace[]> {
+    const { data } = this.#volume();
+    return this.#run(
+      (config) => [internalLogin(config)],
+      ({ client }) => readLargestCollections(client, data, PLANNED_COLLECTIONS, catalogFilter(namespaces)),
+    );
+  }
+
   copySpace(namespaces: readonly string[]): Promise<CopySpace> {
     return this.#run(
       (config) => [internalLogin(config)],
@@ -229,7 +244,7 @@ export class Diagnostics {
     const volume = this.#volume();
     const collections = await this.#run(
       (config) => [internalLogin(config)],
-      ({ client }) => readLargestCollections(client, volume.data),
+      ({ client }) => readLargestCollections(client, volume.data, LARGEST_COLLECTIONS),
       { within: CATALOG_TIME },
     ).catch(() => []);
     return { ...(await readDirectorySizes(volume, dirname(this.#options.logPath))), collections };

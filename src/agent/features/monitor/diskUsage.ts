@@ -1,19 +1,24 @@
 /** Measures what takes the space of a member's volume. */
 
-import { stat } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Document, MongoClient } from 'mongodb';
 import { METADATA_FILES, WantedNamespaces } from '../../../backup/replay/neededData.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
-import { publicName } from '../../../collections/collectionKind.ts';
+import { BUCKETS, publicName } from '../../../collections/collectionKind.ts';
 import { splitNamespace } from '../../../collections/namespace.ts';
 import { NAMESPACE_NOT_FOUND, unless } from '../../../driver/command.ts';
-import { STORAGE_STATS } from '../../../driver/oplog.ts';
 import { isWholeDatabase } from '../../../model/kinds/restoreNames.ts';
 import { type CopySize, type CopySpace, totalSize } from '../../../protocol/copySpace.ts';
-import { type CollectionFiles, type DiskUsage, LARGEST_COLLECTIONS } from '../../../protocol/diskUsage.ts';
+import {
+  type CollectionFiles,
+  type CollectionSpace,
+  type DiskUsage,
+  LARGEST_COLLECTIONS,
+} from '../../../protocol/diskUsage.ts';
 import { readMembers, readReplicaSetSpace, sizeOfCollection } from '../../core/database/replicaSetSpace.ts';
 import { keptPath } from '../../core/host/dataDirectories.ts';
+import { preservedBeside } from '../../core/host/preserved.ts';
 import { fileBytes, readSpace, usedBytes } from '../../core/host/space.ts';
 import type { Layout } from '../../core/layout.ts';
 
@@ -28,15 +33,26 @@ export async function readDirectorySizes(
   volume: ReturnType<Layout['volume']>,
   service: string,
 ): Promise<Omit<DiskUsage, 'collections'>> {
+  const { dev } = await stat(volume.data);
+  const isHere = async (path: string): Promise<boolean> => (await stat(path).catch(() => null))?.dev === dev;
+  const preserved = [];
+  for (const { path, at } of preservedBeside(volume))
+    if (await isHere(path)) preserved.push({ path, at, bytes: await usedBytes(path) });
+  const preservedInside = preserved
+    .filter(({ path }) => path.startsWith(`${volume.folder}/`))
+    .reduce((sum, { bytes }) => sum + bytes, 0);
   const [dataBytes, keptBytes] = [await usedBytes(volume.data), await usedBytes(keptPath(volume))];
-  const isShared = (await stat(service)).dev === (await stat(volume.data)).dev;
-  const own = (await usedBytes(volume.folder)) + (isShared ? await usedBytes(service) : 0);
+  const isShared = await isHere(service);
+  const logs = isShared ? (await readdir(service)).filter((name) => name.includes('.log')) : [];
+  const own = (await usedBytes(volume.folder)) - preservedInside + (isShared ? await usedBytes(service) : 0);
   const { totalBytes = 0, freeBytes = 0 } = readSpace(volume.data) ?? {};
   return {
     dataBytes,
     keptBytes,
     workBytes: Math.max(0, own - dataBytes - keptBytes),
+    logBytes: await sizeOf(service, logs),
     otherBytes: Math.max(0, totalBytes - freeBytes - own),
+    preserved: preserved.sort((a, b) => b.bytes - a.bytes).slice(0, LARGEST_COLLECTIONS),
   };
 }
 
@@ -61,7 +77,7 @@ const listCatalog = (client: MongoClient, $match: Document): Promise<readonly Li
 const filesOf = ({ ident, idxIdent = {} }: Listed): readonly string[] =>
   ident === undefined ? [] : [ident, ...Object.values(idxIdent)].map((file) => `${file}.wt`);
 
-async function sizeOf(dataPath: string, files: readonly string[]): Promise<Bytes> {
+export async function sizeOf(dataPath: string, files: readonly string[]): Promise<Bytes> {
   let total = 0;
   for (const file of files) total += await fileBytes(join(dataPath, file));
   return total;
@@ -113,25 +129,83 @@ export async function readCopySpace(
   return { size: totalSize(sizes), replicaSet };
 }
 
-/** Ranks by the sizes of files, because `$collStats` of every collection would make the server open them all. */
+/** A collection with the files of its documents and indexes. */
+export interface StoredCollection {
+  readonly db: string;
+  readonly name: string;
+  /** As clients know it. */
+  readonly namespace: string;
+  readonly files: readonly string[];
+  readonly bytes: Bytes;
+}
+
+/** The largest first. Reads the sizes of files, because `$collStats` of every collection would make the server open them all. */
+export async function readStoredCollections(
+  client: MongoClient,
+  dataPath: string,
+  $match: Document = {},
+): Promise<readonly StoredCollection[]> {
+  const found: StoredCollection[] = [];
+  for (const entry of await listCatalog(client, { ...$match, ident: { $exists: true } })) {
+    const [{ db, name }, files] = [entry, filesOf(entry)];
+    found.push({
+      db,
+      name,
+      namespace: `${db}.${publicName(name)}`,
+      files,
+      bytes: await sizeOf(dataPath, files),
+    });
+  }
+  return found.sort((a, b) => b.bytes - a.bytes);
+}
+
+/** Selects the collections that a compaction names. Each name is `db.collection` or `db.*`. */
+export function catalogFilter(namespaces: readonly string[]): Document {
+  if (namespaces.length === 0) return { db: { $ne: 'local' } };
+  const filters = namespaces.map((namespace) => {
+    const [db, name] = splitNamespace(namespace);
+    return isWholeDatabase(namespace) ? { db } : { db, name: { $in: [name, BUCKETS + name] } };
+  });
+  return { $or: filters };
+}
+
+/**
+ * The space that `compact` can return. Deleted documents stay in their blocks until those are written again, so a file that is
+ * larger than its uncompressed documents has more to return than its free blocks.
+ */
+export async function readUnusedSpace(
+  client: MongoClient,
+  { db, name }: StoredCollection,
+): Promise<{ readonly reusableBytes: Bytes; readonly deletedBytes: Bytes }> {
+  const stats = client.db(db).command({ collStats: name, ...LIMIT });
+  const {
+    size = 0,
+    storageSize = 0,
+    freeStorageSize = 0,
+    indexDetails = {},
+  } = (await unless([NAMESPACE_NOT_FOUND], stats)) ?? {};
+  const inIndexes = Object.values<Document>(indexDetails).map((index) =>
+    Number(index['block-manager']?.['file bytes available for reuse'] ?? 0),
+  );
+  const deletedBytes = Math.max(0, Number(storageSize) - Number(freeStorageSize) - Number(size));
+  return {
+    reusableBytes: deletedBytes + Number(freeStorageSize) + inIndexes.reduce((a, b) => a + b, 0),
+    deletedBytes,
+  };
+}
+
 export async function readLargestCollections(
   client: MongoClient,
   dataPath: string,
-): Promise<DiskUsage['collections']> {
-  const sizes: { db: string; name: string; bytes: Bytes }[] = [];
-  for (const entry of await listCatalog(client, { ident: { $exists: true } }))
-    sizes.push({ db: entry.db, name: entry.name, bytes: await sizeOf(dataPath, filesOf(entry)) });
-  const largest = sizes.sort((a, b) => b.bytes - a.bytes).slice(0, LARGEST_COLLECTIONS);
+  count: number,
+  $match: Document = {},
+): Promise<readonly CollectionSpace[]> {
+  const largest = (await readStoredCollections(client, dataPath, $match)).slice(0, count);
   return Promise.all(
-    largest.map(async ({ db, name, bytes }) => {
-      const $project = { free: '$storageStats.freeStorageSize' };
-      const [stats] = await client
-        .db(db)
-        .collection(name)
-        .aggregate([STORAGE_STATS, { $project }], LIMIT)
-        .toArray();
-      const namespace = `${db}.${publicName(name)}`;
-      return { namespace, bytes, reusableBytes: Math.min(bytes, Number(stats?.['free'] ?? 0)) };
+    largest.map(async (collection) => {
+      const { namespace, bytes } = collection;
+      const { reusableBytes } = await readUnusedSpace(client, collection);
+      return { namespace, bytes, reusableBytes: Math.min(bytes, reusableBytes) };
     }),
   );
 }

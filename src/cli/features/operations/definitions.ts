@@ -82,6 +82,17 @@ function memberCommands(program: CliCommand): void {
 
 /** Operations on a whole database. */
 function databaseCommands(program: CliCommand): void {
+  operation(
+    program,
+    'Compact',
+    'compact <name>',
+    'return unused space to the file system, primary last',
+    (o) => ({
+      collections: list(o, 'collection'),
+    }),
+  )
+    .option('--collection <namespace>', 'compact only db.collection or db.* (repeatable)', collect, [])
+    .examples('belay compact orders --plan', 'belay compact orders --collection shop.events');
   operation(program, 'RaiseFCV', 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
     version: text(o, 'to'),
   })).option('--to <version>', 'target version as X.Y (default: the running release series)');

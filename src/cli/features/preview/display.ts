@@ -3,7 +3,7 @@
 import type { PlanAnswer, StepEffect } from '../../../api/preview.ts';
 import { formatBytes, formatCount, formatDuration } from '../../../base/units.ts';
 import { stepName } from '../../../mongodb/plan/core/stepNames.ts';
-import { inLine } from '../../core/output.ts';
+import { inLine, table } from '../../core/output.ts';
 
 const valueText = (value: unknown): string =>
   value === undefined || value === null ? '–' : typeof value === 'string' ? value : JSON.stringify(value);
@@ -36,9 +36,20 @@ export function planText(answer: PlanAnswer, quiet = false): string {
       `${String(s.number).padStart(2)}  ${s.verb.padEnd(verb)}  ${s.at.padEnd(targets)}   ${[s.detail, ...votesText(s), ...impactText(s), ...expectedText(s)].join('   ')}`,
     );
   lines.push(...ending(answer));
-  const { rehearsal } = answer;
+  const { rehearsal, compaction } = answer;
   if (rehearsal !== undefined) lines.push('', rehearsal.message, `  ${rehearsal.command}`);
+  if (compaction !== undefined) lines.push('', ...compactionLines(compaction));
   return lines.map(inLine).join('\n');
+}
+
+function compactionLines({ collections, message }: NonNullable<PlanAnswer['compaction']>): readonly string[] {
+  if (collections.length === 0) return [message];
+  const rows = collections.map(({ namespace, bytes, reusableBytes }) => [
+    namespace,
+    formatBytes(bytes),
+    formatBytes(reusableBytes),
+  ]);
+  return [...table(['COLLECTION', 'ON DISK', 'UNUSED'], rows).split('\n'), '', message];
 }
 
 function ending(answer: PlanAnswer): readonly string[] {

@@ -7,6 +7,7 @@ import type { BlockCode } from '../../../model/kinds/problemTable.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
 import type { TtlProgress } from '../../../protocol/recovery.ts';
 import type { BalancerStep } from '../changes/balancer/types.ts';
+import type { CompactionStep } from '../changes/compaction/types.ts';
 import type { ExposureStep } from '../changes/exposure/types.ts';
 import type { RolloutStep } from '../changes/rollout/types.ts';
 import type { ShardRemovalStep } from '../changes/shardRemoval/types.ts';
@@ -38,6 +39,7 @@ export type Step =
   | BackupStep
   | MembershipStep
   | RolloutStep
+  | CompactionStep
   | UserStep
   | TlsStep
   | ExposureStep
@@ -96,6 +98,7 @@ export type Reason =
   | 'Replacing'
   | 'Moving'
   | 'Resyncing'
+  | 'Compacting'
   | 'Seeding'
   | 'TlsChanged'
   | 'ClusterAuthChanged'
@@ -130,6 +133,7 @@ export type WaitReason =
   | 'ObservationStale'
   | 'NoHostAvailable'
   | 'InitialSync'
+  | 'Compacting'
   | 'Seeding'
   | 'RepairRetrying'
   | 'WouldLoseMajority'
@@ -271,6 +275,7 @@ export interface BackupPlan {
     | ProofStep
     | RehearsalStep
     | MigrationStep
+    | StepOf<'stopCompaction'>
   )[];
   /** The other work that queued backups wait for. */
   readonly busy: string | null;

@@ -17,6 +17,7 @@ import {
 } from '../../../model/index.ts';
 import { namedSource } from '../../../model/kinds/dataSource.ts';
 import { parallelShardsOf } from '../../../model/kinds/parallelShards.ts';
+import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { memberX509Obstacle } from '../../../model/kinds/security.ts';
 import { hasCurrentRevision } from '../../../model/kinds/specRevision.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
@@ -81,6 +82,8 @@ export function desiredFrom(source: DesiredSource): Desired {
     memoryBytes: bytes(spec.resources.memory),
     cpus: cpus(spec.resources.cpu),
     volumeBytes: bytes(spec.storage.size),
+    ...(spec.storage.maxSize !== undefined &&
+      !capabilitiesOf(spec).volumesOnHostDisk && { maxVolumeBytes: bytes(spec.storage.maxSize) ?? 0 }),
     port: spec.port ?? null,
     ...placementOf(spec),
     ...certificatesOf(spec),

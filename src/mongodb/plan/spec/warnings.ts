@@ -96,6 +96,11 @@ export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
     ),
     ...classWarning(spec, 'spec', spec),
     ...when(
+      usesHostDisk(spec) && spec.storage.maxSize !== undefined,
+      'spec.storage.maxSize',
+      'has no effect on hosts, whose disks Belay cannot expand',
+    ),
+    ...when(
       spec.placement.spread === 'none',
       'spec.placement.spread',
       'none has no effect: members are always spread; to keep them together, name one host in spec.placement.hosts',

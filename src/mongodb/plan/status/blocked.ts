@@ -8,6 +8,7 @@ import { manual } from '../../../model/remedies/remedy.ts';
 import type { Phase } from '../../../model/schema/meta.ts';
 import { isOnConnectedHost } from '../core/damage.ts';
 import type { Subject } from '../core/decisions.ts';
+import { limitRemedies } from '../core/health/limits.ts';
 import { healthProblems } from '../core/health/problems.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
@@ -22,7 +23,7 @@ import { overdueProblems } from '../protection/restore/overdue.ts';
 import { remediesFor } from './advice/explain.ts';
 import { type Blockage, grouped } from './advice/grouping.ts';
 import { hostRecovery } from './advice/recovery.ts';
-import { deleteKeptData } from './space.ts';
+import { deleteKeptData, isShortOfInodes } from './space.ts';
 import { type StallInput, stalledWaits } from './stalls.ts';
 
 /** Users, proofs and backups report their own failures. Those of backups count if they hold up a deletion. */
@@ -131,12 +132,13 @@ function fullDisks(input: StallInput): readonly ProblemDraft[] {
     );
   return input.all
     .filter(({ member, facts }) => facts !== null && (isDiskFull(facts) || hasFailed(member.name)))
-    .map(({ member }) => ({
-      code: 'NoSpaceLeft',
-      subject: member.name,
-      message: `the disk of ${member.name} is full`,
-      remedies: [freeDisk(input, member.name), ...deleteKeptData(input, member.name)],
-    }));
+    .map((view) => {
+      const { name } = view.member;
+      const [message, remedies] = isShortOfInodes(view)
+        ? [`the disk of ${name} has no free inodes`, limitRemedies(input.desired, view, 'Inodes')]
+        : [`the disk of ${name} is full`, [freeDisk(input, name), ...deleteKeptData(input, name)]];
+      return { code: 'NoSpaceLeft', subject: name, message, remedies };
+    });
 }
 
 export function urgentProblems(input: StallInput, phase: Phase, health: Health): readonly ProblemDraft[] {

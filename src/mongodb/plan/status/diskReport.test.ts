@@ -45,7 +45,7 @@ test('the warning says when a volume will be full, what takes the space, and wha
   expect(actionsAt(40)).toEqual([
     'FreeDisk',
     'FreeDisk',
-    'Manual',
+    'Compact',
     'ResyncMember',
     'EditSpec',
     'Manual',
@@ -66,3 +66,24 @@ test('a volume that does not grow is explained only while it is nearly full', ()
   ]));
 
 test('an unreadable report is ignored', () => expect(diskReportOf({ [DISKS_ANNOTATION]: '{' })).toBeNull());
+
+test('pre-images, logs and preserved directories are named, and each has a remedy', () => {
+  const collections = [{ namespace: 'config.system.preimages', bytes: 30 * GIB, reusableBytes: 0 }];
+  const preserved = [{ path: '/preserved/orders-1-data', bytes: 20 * GIB, at: 0 }];
+  const usage = {
+    dataBytes: 30 * GIB,
+    keptBytes: 0,
+    workBytes: 9 * GIB,
+    logBytes: 9 * GIB,
+    otherBytes: 20 * GIB,
+    collections,
+    preserved,
+  };
+  const { message, remedies = [] } = warningAt(40, { ...REPORT, usage })!;
+  expect(message).toContain(
+    'holds 30 GiB of change stream pre-images, 20 GiB of /preserved/orders-1-data (preserved since 1970-01-01T00:00:00Z), 9 GiB of logs',
+  );
+  expect(remedies.map(({ description }) => description).join()).toMatch(
+    /expireAfterSeconds.*delete \/preserved\/orders-1-data/,
+  );
+});

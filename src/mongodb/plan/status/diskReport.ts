@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { attempt } from '../../../base/attempt.ts';
-import { type Bytes, formatBytes, formatCount, formatList, MIB } from '../../../base/units.ts';
+import { type Bytes, formatBytes, formatCount, formatList, formatMoment, MIB } from '../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
 import { type DiskUsage, diskUsage } from '../../../protocol/diskUsage.ts';
 import type { MemberView } from '../core/interpret.ts';
@@ -35,6 +35,7 @@ export const isFilling = (freeBytes: Bytes, bytesPerDay: Bytes, wasFilling: bool
   freeBytes < bytesPerDay * (wasFilling ? 9 : 7);
 
 const OPLOG = 'local.oplog.rs';
+const PRE_IMAGES = 'config.system.preimages';
 /** Well above the least size that MongoDB allows. */
 const LARGE_OPLOG: Bytes = 2048 * MIB;
 /** Smaller shares of the used space are not named. */
@@ -50,7 +51,11 @@ export function diskWarnings(input: PlannerInput, report: DiskReport | null): re
     })
     .sort((a, b) => a.days - b.days);
   const view = input.all.find(({ member }) => member.name === report.member);
-  const usage = view && report.usage && explain(input, view, report.usage);
+  const usage = view &&
+    report.usage && {
+      text: usageText(view.member.name, report.usage),
+      remedies: usageRemedies(input, view, report.usage),
+    };
   const [first, ...others] = filling;
   if (first === undefined) {
     const { freeBytes = 0, totalBytes = 0 } = view?.facts?.volume ?? {};
@@ -72,54 +77,88 @@ export function diskWarnings(input: PlannerInput, report: DiskReport | null): re
   ];
 }
 
-function explain(
-  input: PlannerInput,
-  view: MemberView,
-  { dataBytes, keptBytes, workBytes, otherBytes, collections }: DiskUsage,
-): { readonly text: string; readonly remedies: readonly Remedy[] } {
-  const { name: member } = view.member;
-  const isNotable = (bytes: Bytes): boolean =>
+const NAMES: ReadonlyMap<string, string> = new Map([
+  [OPLOG, 'oplog'],
+  [PRE_IMAGES, 'change stream pre-images'],
+]);
+
+/** Whether a size is worth naming. */
+const notableIn =
+  ({ dataBytes, keptBytes, workBytes, otherBytes }: DiskUsage) =>
+  (bytes: Bytes): boolean =>
     bytes > NOTABLE * (dataBytes + keptBytes + workBytes + otherBytes);
-  const named = collections.filter(({ bytes }) => isNotable(bytes));
+
+const totalOf = (parts: readonly { readonly bytes: Bytes }[]): Bytes =>
+  parts.reduce((sum, { bytes }) => sum + bytes, 0);
+
+function usageText(member: string, usage: DiskUsage): string {
+  const { dataBytes, keptBytes, workBytes, otherBytes, logBytes, preserved = [] } = usage;
+  const isNotable = notableIn(usage);
+  const named = usage.collections.filter(({ bytes }) => isNotable(bytes));
   const parts: (readonly [Bytes, string])[] = [
     ...named.map(({ namespace, bytes, reusableBytes }) => {
       const unused = isNotable(reusableBytes) ? ` (${formatBytes(reusableBytes)} unused)` : '';
-      return [bytes, `${namespace === OPLOG ? 'oplog' : namespace}${unused}`] as const;
+      return [bytes, `${NAMES.get(namespace) ?? namespace}${unused}`] as const;
     }),
-    [
-      named.reduce((rest, { bytes }) => rest - bytes, dataBytes),
-      `${named.length > 0 ? 'other ' : ''}data and journal`,
-    ],
+    [dataBytes - totalOf(named), `${named.length > 0 ? 'other ' : ''}data and journal`],
     [keptBytes, 'data from before a restore or resync'],
-    [workBytes, 'logs and temporary copies'],
-    [otherBytes, 'files outside this member'],
+    [logBytes ?? 0, 'logs'],
+    [workBytes - (logBytes ?? 0), `${logBytes === undefined ? 'logs and ' : ''}temporary copies`],
+    ...preserved.map(
+      ({ path, bytes, at }) => [bytes, `${path} (preserved since ${formatMoment(at)})`] as const,
+    ),
+    [otherBytes - totalOf(preserved), 'files outside this member'],
   ];
   const sizes = parts
     .filter(([bytes]) => isNotable(bytes))
     .sort(([a], [b]) => b - a)
     .map(([bytes, what]) => `${formatBytes(bytes)} of ${what}`);
+  return `the disk of ${member} holds ${sizes.join(', ')}`;
+}
 
-  const remedies: Remedy[] = [];
-  const sparse = named.filter(({ reusableBytes }) => isNotable(reusableBytes));
-  if (sparse.length > 0) {
-    const names = formatList(sparse.map(({ namespace }) => namespace));
-    remedies.push(manual(`to release the unused space, run compact for ${names} on each member`));
-    if (rebuildRefusal(input, view) === null && (view.facts?.volume?.freeBytes ?? 0) > dataBytes)
-      remedies.push({
+function usageRemedies(input: PlannerInput, view: MemberView, usage: DiskUsage): readonly Remedy[] {
+  const { name: member } = view.member;
+  const isNotable = notableIn(usage);
+  const named = usage.collections.filter(({ bytes }) => isNotable(bytes));
+  const oplog = named.find(({ namespace }) => namespace === OPLOG);
+  const sparse = named.filter((each) => each !== oplog && isNotable(each.reusableBytes));
+  const canResync =
+    rebuildRefusal(input, view) === null && (view.facts?.volume?.freeBytes ?? 0) > usage.dataBytes;
+  const remedies: readonly (Remedy | false | undefined)[] = [
+    sparse.length > 0 && {
+      action: 'Compact',
+      description: `return the unused space of ${formatList(sparse.map(({ namespace }) => namespace))}`,
+    },
+    sparse.length > 0 &&
+      canResync && {
         action: 'ResyncMember',
         member,
         description: `if compact releases too little, resync ${member}`,
-      });
-  }
-  if (named.some(({ namespace, bytes }) => namespace === OPLOG && bytes > LARGE_OPLOG))
-    remedies.push(
+      },
+    oplog &&
+      oplog.bytes > LARGE_OPLOG &&
       editSpec(
-        `if a shorter oplog window is enough, lower replication.oplogSizeMB and any storage.oplogMinRetentionHours, and then run compact for ${OPLOG} on each member`,
+        'if a shorter oplog window is enough, lower replication.oplogSizeMB and any storage.oplogMinRetentionHours, and then compact the oplog',
       ),
-    );
-  if (named.some(({ namespace }) => namespace !== OPLOG))
-    remedies.push(
-      manual('if an index or a collection is not needed, drop it; deleting documents releases no disk space'),
-    );
-  return { text: `the disk of ${member} holds ${sizes.join(', ')}`, remedies };
+    oplog &&
+      isNotable(oplog.reusableBytes) && {
+        action: 'Compact',
+        collection: OPLOG,
+        description: 'return the unused space of the oplog',
+      },
+    named.some(({ namespace }) => namespace === PRE_IMAGES) &&
+      manual(
+        'if change streams need no old pre-images, set preAndPostImages.expireAfterSeconds of the cluster parameter changeStreamOptions',
+      ),
+    ...(usage.preserved ?? []).map(
+      ({ path, bytes }) =>
+        isNotable(bytes) &&
+        manual(`if its writes are not needed, delete ${path}; otherwise move it to another disk`),
+    ),
+    named.some(({ namespace }) => !NAMES.has(namespace)) &&
+      manual(
+        'if an index or a collection is not needed, drop it; deleted documents release no disk space until it is compacted',
+      ),
+  ];
+  return remedies.flatMap((remedy) => remedy || []);
 }

@@ -58,3 +58,12 @@ test("a newer agent's limit is ignored, and a near one leaves the database Ready
     { subject: 'orders-0', details: { limit: { name: 'Inodes' } } },
   ]);
 });
+
+test('a volume without inodes does not have enough space', () => {
+  const limits = [{ name: 'Inodes', reached: true, used: 100, max: 100 }];
+  const { conditions } = statusWith({ limits, volume: { id: 'v', totalBytes: 100, freeBytes: 90 } }, {}, {});
+  expect(conditions.find(({ type }) => type === 'DiskSpace')).toMatchObject({
+    status: 'False',
+    message: expect.stringContaining('few or no inodes are free on the volume of orders-0'),
+  });
+});

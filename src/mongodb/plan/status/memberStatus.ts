@@ -1,6 +1,8 @@
 /** The status of members and replica sets, and client endpoints. */
 
+import { definedFields } from '../../../base/records.ts';
 import type { MemberHealth, MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
+import { nearlyFullBytes } from '../../../model/mongodb/volumeGrowth.ts';
 import type { ConfigMember, ProcessFacts, ReplSetConfig } from '../../../protocol/facts.ts';
 import { syncPercent } from '../core/activity/seeding.ts';
 import { wasRemovedByOwner } from '../core/backupMember.ts';
@@ -82,6 +84,7 @@ export function memberStatus(
     ...(member.activated === null ? {} : { tlsMode: member.activated.tlsMode }),
     ...(authMode === 'keyFile' ? {} : { clusterAuthMode: authMode }),
     ...volumeSize(state, member),
+    ...definedFields({ nearlyFullBytes: nearlyFullBytes(facts?.volume) }),
     ...(newestRunOf(view) === null ? {} : { newestRun: newestRunOf(view) as string }),
     ...(lag === null ? {} : { lagMillis: lag }),
     stage: desired.suspend && member.serviceId === null ? 'suspended' : member.stage,

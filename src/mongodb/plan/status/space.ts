@@ -2,6 +2,7 @@
 
 import { formatBytes, formatList } from '../../../base/units.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
+import { limitRemedies } from '../core/health/limits.ts';
 import type { MemberView } from '../core/interpret.ts';
 import { SPACE_WARNING } from '../core/limits.ts';
 import { freeDisk, type PlannerInput } from '../core/planner.ts';
@@ -31,7 +32,8 @@ export function diskSpaceReport(input: PlannerInput): Report {
       message: 'no member has reported its disk usage',
     };
   const low = disks.filter((disk) => disk.freeBytes < disk.totalBytes * SPACE_WARNING);
-  if (low.length === 0)
+  const lackInodes = input.all.filter(isShortOfInodes);
+  if (low.length === 0 && lackInodes.length === 0)
     return { type, status: 'True', reason: 'Enough', message: 'all disks have enough free space' };
   const byUsage = Map.groupBy(low, ({ totalBytes, freeBytes }) => {
     const used = Math.floor((1 - freeBytes / totalBytes) * 100);
@@ -41,13 +43,22 @@ export function diskSpaceReport(input: PlannerInput): Report {
     ([usage, same]) =>
       `${formatList(same.map(({ what }) => what))} ${same.length === 1 ? 'is' : 'are'} ${usage}`,
   );
+  const names = formatList(lackInodes.map(({ member }) => member.name));
+  if (lackInodes.length > 0) said.push(`few or no inodes are free on the volume of ${names}`);
   const message = `${said.join(', ')}; members stop when the disk is full`;
   return {
     code: 'DiskSpaceLow',
     message,
-    remedies: low.flatMap(({ member }) => [freeDisk(input, member), ...deleteKeptData(input, member)]),
+    remedies: [
+      ...low.flatMap(({ member }) => [freeDisk(input, member), ...deleteKeptData(input, member)]),
+      ...lackInodes.flatMap((view) => limitRemedies(input.desired, view, 'Inodes')),
+    ],
   };
 }
+
+/** An agent reports a limit only when it is near. */
+export const isShortOfInodes = ({ facts }: MemberView): boolean =>
+  facts?.limits?.some(({ name }) => name === 'Inodes') === true;
 
 /** A remedy for each restore whose previous data is still on the member's volume. */
 export function deleteKeptData({ state }: PlannerInput, member: string): readonly Remedy[] {

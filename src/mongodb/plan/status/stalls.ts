@@ -122,6 +122,7 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   BalancerWindow: direct(25 * HOUR, CHECK_DRAIN),
   MovingData: direct(24 * HOUR, check('check the progress of the move with db.currentOp()')),
   UndoAvailable: 'scheduled',
+  Compacting: 'scheduled',
   WaitingForArchive: direct(15 * MINUTE, () => [
     manual('repair the backup storage'),
     editSpec('if it will not return, use another storage', 'spec.backup.storage'),

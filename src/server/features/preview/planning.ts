@@ -26,6 +26,7 @@ import { fcvWarnings } from '../../objects/rehearsals.ts';
 import { sceneOf } from '../../objects/scene.ts';
 import { differences } from '../../objects/specChanges.ts';
 import { adoptionPlanWarnings, certificateRefusals } from './adoption.ts';
+import { planCompaction } from './compaction.ts';
 import { expectationsOf, withExpected } from './durations.ts';
 import { waitsForLocks } from './planLocks.ts';
 import { lastRehearsal, planRehearsal } from './rehearsal.ts';
@@ -123,6 +124,8 @@ export async function planOperation(
     generation: { from: null, to: 1 },
     changes: [],
     ...(operation.spec.type === 'RestartMigration' && { deletes: 'the data that has been copied' }),
+    ...(operation.spec.type === 'Compact' &&
+      (await planCompaction(deps, cluster, operation.spec.collections))),
     warnings: [
       ...adoptionPlanWarnings({ desired, state, observed }, operation.spec.type),
       ...(operation.spec.type === 'RaiseFCV'

@@ -76,6 +76,8 @@ export interface Desired extends DesiredExposure {
   readonly memoryBytes: Bytes | null;
   readonly cpus: number | null;
   readonly volumeBytes: Bytes | null;
+  /** Volumes that are nearly full are expanded up to this size. Absent on hosts, whose disks Belay cannot expand. */
+  readonly maxVolumeBytes?: Bytes;
   /** Fixed port of the first member on each host; null: the platform chooses. */
   readonly port: number | null;
   /** The hosts that may run members; null allows all. */

@@ -16,6 +16,7 @@ const HOLDS_MEMBERSHIP: Readonly<Record<OperationWork['kind'], boolean>> = {
   Replace: false,
   ReplaceVolume: false,
   Resync: false,
+  Compact: false,
   Kill: false,
   ForceReconfig: false,
   ResumeExpiry: false,

@@ -1,7 +1,9 @@
 /** An Operation while it waits, runs and has ended. */
+
 import type { Millis } from '../../../../base/units.ts';
 import type { OperationSpec, OperationType } from '../../../../model/index.ts';
 import type { TtlProgress } from '../../../../protocol/recovery.ts';
+import type { CompactionWork } from '../../changes/compaction/types.ts';
 
 /** An unfinished Operation that targets this cluster. */
 export interface OperationRequest {
@@ -21,6 +23,7 @@ export type OperationWork =
   /** A Restart of frozen members, with their process ids. */
   | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
   | { readonly kind: 'Resync' }
+  | CompactionWork
   | { readonly kind: 'ResumeExpiry' }
   /** A ResumeExpiry of one restore's collections. `advancedAt`: when it began, or an agent last reported `progress`. */
   | {

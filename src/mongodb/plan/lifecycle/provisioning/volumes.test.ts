@@ -147,3 +147,25 @@ test('STO-06 a promise that the disk cannot keep is said in the status', () => {
   ]);
   expect(told.members.map((m) => m.volumeBytes)).toEqual([10 * GIB, 60 * GIB, 10 * GIB]);
 });
+
+test('under a maximum, all volumes grow by half when one is nearly full, and again only after its file system has followed', () => {
+  const set = play();
+  const read = set.reading.bind(set);
+  const report = (totalGib: number, freeGib: number): void => {
+    const volume = { id: 'v', totalBytes: totalGib * GIB, freeBytes: freeGib * GIB };
+    set.reading = (): Observed => {
+      const [first, ...others] = read().members;
+      return { ...read(), members: [{ ...first!, facts: { ...first!.facts!, volume } }, ...others] };
+    };
+    expect(set.toTheEnd().at(-1)).toBe('converged');
+  };
+  report(9.8, 1);
+  expect(sizes(set)).toEqual([10, 10, 10]);
+  set.desired = desired({ volumeBytes: 10 * GIB, maxVolumeBytes: 20 * GIB, generation: 2 });
+  report(9.8, 3);
+  expect(sizes(set)).toEqual([10, 10, 10]);
+  report(9.8, 1);
+  expect(sizes(set)).toEqual([15, 15, 15]);
+  report(14.7, 1);
+  expect(sizes(set)).toEqual([20, 20, 20]);
+});

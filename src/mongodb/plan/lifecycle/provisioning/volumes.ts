@@ -1,6 +1,8 @@
 import { formatBytes } from '../../../../base/units.ts';
+import { grownSize, nearlyFullBytes } from '../../../../model/mongodb/volumeGrowth.ts';
 import { editSpec } from '../../../../model/remedies/remedy.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import {
   act,
   backingOff,
@@ -47,11 +49,20 @@ function grow(input: PlannerInput, members: readonly MemberState[]): readonly (D
 }
 
 /** The target size; null unless the volume is known to be smaller. */
-export function sizeFor({ desired }: Pick<PlannerInput, 'desired'>, member: MemberState): number | null {
+function sizeFor(input: PlannerInput, member: MemberState): number | null {
   if (member.volumeId === null || member.stage === 'removing') return null;
-  const wanted = componentOf(desired, member)?.volumeBytes ?? null;
-  const has = member.volumeBytes ?? null;
-  return wanted !== null && has !== null && wanted > has ? wanted : null;
+  const wanted = Math.max(componentOf(input.desired, member)?.volumeBytes ?? 0, automaticSize(input, member));
+  return wanted > (member.volumeBytes ?? wanted) ? wanted : null;
+}
+
+/** Zero without `spec.storage.maxSize`. */
+function automaticSize({ desired, all }: PlannerInput, { replicaSet }: MemberState): number {
+  if (desired.maxVolumeBytes === undefined) return 0;
+  const volumes = membersIn(all, replicaSet).map(({ member, facts }) => ({
+    bytes: member.volumeBytes ?? 0,
+    nearlyFullBytes: nearlyFullBytes(facts?.volume),
+  }));
+  return grownSize(volumes, desired.maxVolumeBytes);
 }
 
 // ── disk capacity ──────────────────────────────────────────────────────────────────────────────────────────────────

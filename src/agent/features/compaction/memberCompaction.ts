@@ -1,0 +1,99 @@
+/** Runs a member's compaction job in the background. Nothing is stored: the control plane sends another job if this one is lost. */
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import type { CompactionReport } from '../../../protocol/compaction.ts';
+import type { CommandOf, CommandOutcome, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import { abortable } from '../../../system/clock.ts';
+import { done } from '../../core/database/commandContext.ts';
+import { dropClient, endpointOf, internalLogin, openClient, refusal } from '../../core/database/mongo.ts';
+import { refusedHere } from '../commands/localRefusals.ts';
+import { compactMember, killCompaction } from './compact.ts';
+
+interface Options {
+  readonly servingConfig: () => MemberGoalConfig | null;
+  readonly dataPath: () => string;
+  readonly changed: () => void;
+}
+
+/** The server's time limit is later than the job's own, so that the job knows why a command has ended. */
+const SERVER_GRACE: Millis = 5 * SECOND;
+/** A server that hangs cannot end its command, and must not keep the job from ending. */
+const STOPS_WITHIN: Millis = MINUTE;
+const KILL_INTERVAL: Millis = SECOND / 2;
+
+export class MemberCompaction {
+  readonly #options: Options;
+  #report: CompactionReport | undefined;
+  #stopped = new AbortController();
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  get facts(): { readonly compaction?: CompactionReport } {
+    return this.#report ? { compaction: this.#report } : {};
+  }
+
+  start(command: CommandOf<'compact'>): CommandOutcome {
+    const config = this.#options.servingConfig();
+    if (this.#report?.id === command.id) return done();
+    if (config === null) return refusedHere('MemberNotRunning', 'the member is not running', 'transient');
+    if (this.#report?.state === 'running')
+      return refusedHere('OperationPending', 'another compaction is still running', 'transient');
+    this.#stopped = new AbortController();
+    void this.#run(command, config);
+    return done();
+  }
+
+  stop(): CommandOutcome {
+    this.#stopped.abort();
+    return done();
+  }
+
+  async #run(command: CommandOf<'compact'>, config: MemberGoalConfig): Promise<void> {
+    const { id, forMillis } = command;
+    let report: CompactionReport = {
+      id,
+      state: 'running',
+      message: 'listing the collections',
+      found: [],
+      freedBytes: 0,
+      largest: [],
+      unusedBytes: 0,
+    };
+    const update = (change: Partial<CompactionReport>): void => {
+      if (report.state !== 'running') return;
+      report = { ...report, ...change };
+      this.#report = report;
+      this.#options.changed();
+    };
+    update({});
+    const end = performance.now() + forMillis;
+    const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(Math.ceil(forMillis))]);
+    const client = openClient(endpointOf(config), internalLogin(config));
+    // It repeats, because a command that was sent just before the stop may not have begun yet.
+    const killing = setInterval(
+      () => signal.aborted && killCompaction(client).catch(() => {}),
+      KILL_INTERVAL,
+    ).unref();
+    const remaining = (): number => Math.max(0, Math.ceil(end - performance.now())) + SERVER_GRACE;
+    try {
+      const work = compactMember({
+        command,
+        client,
+        dataPath: this.#options.dataPath(),
+        signal,
+        remaining,
+        report: () => report,
+        update,
+      });
+      await abortable(work, signal, STOPS_WITHIN);
+      update({ state: 'succeeded' });
+    } catch (failure) {
+      if (signal.aborted) update({ state: this.#stopped.signal.aborted ? 'stopped' : 'expired' });
+      else update({ state: 'failed', message: `${report.message}: ${refusal(failure).message}` });
+    } finally {
+      clearInterval(killing);
+      dropClient(client);
+    }
+  }
+}

@@ -1,0 +1,34 @@
+/** The job that returns the free space in a member's files to the file system. */
+import { z } from 'zod';
+import { list, number, object, text } from './schema.ts';
+
+export const compactionCommands = {
+  /** Each of `collections` is `db.collection` or `db.*`. Without any, all are compacted except those of `local`. */
+  compact: {
+    id: text,
+    collections: list(text),
+    /** The job stops by itself after this time. */
+    forMillis: number,
+    /** How long ago the operation began. Later deletions are not waited for. */
+    ageMillis: number,
+  },
+  stopCompaction: {},
+};
+
+export const NAMED_COLLECTIONS = 5;
+
+export const compactionReport = object({
+  id: text,
+  /** `expired`: its time ran out. Like `stopped`, it leaves the rest to another job. */
+  state: z.enum(['running', 'succeeded', 'failed', 'stopped', 'expired']),
+  /** What it is doing, or why it failed. */
+  message: text,
+  /** The entries of the command's `collections` that exist on the member. */
+  found: list(text),
+  freedBytes: number,
+  /** The collections that have returned the most. */
+  largest: list(object({ namespace: text, bytes: number }), NAMED_COLLECTIONS),
+  /** What the compacted files still hold beyond their contents. */
+  unusedBytes: number,
+});
+export type CompactionReport = z.output<typeof compactionReport>;
