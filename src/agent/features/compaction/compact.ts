@@ -19,8 +19,9 @@ import {
 const COMMENT = 'belay compact';
 /** WiredTiger does not compact for less. */
 const LEAST_GAIN: Bytes = MIB;
-/** An idle primary writes a no-op this often, and only a write advances the snapshot history window. */
-const NO_OP_INTERVAL: Millis = 10 * SECOND;
+/** Only a write advances the snapshot history window, and an idle primary writes a no-op within this time. */
+const IDLE_DELAY: Millis = 25 * SECOND;
+const RETRY_DELAY: Millis = 10 * SECOND;
 /** `Interrupted` when WiredTiger gives up under cache pressure, and `OperationFailed` while another compaction runs. */
 const BUSY: readonly unknown[] = [11_601, 96];
 const ATTEMPTS = 3;
@@ -78,33 +79,40 @@ function noteFreed({ report, update }: Job, namespace: string, bytes: Bytes): vo
  * Waits until the documents that were deleted before the operation have left the snapshot history. An earlier `compact` would
  * keep them, and would use up the free blocks without which a later one does nothing.
  */
-async function outlastSnapshotHistory({ client, command, signal, update, remaining }: Job): Promise<void> {
+async function outlastSnapshotHistory(job: Job): Promise<void> {
+  const { client, command, signal } = job;
   const admin = client.db('admin');
   const parameters = await admin.command({ getParameter: 1, minSnapshotHistoryWindowInSeconds: 1 });
-  const window = Number(parameters['minSnapshotHistoryWindowInSeconds']) * SECOND + NO_OP_INTERVAL;
-  if (command.ageMillis < window) {
-    const now = timeOf((await admin.command({ hello: 1 }))['lastWrite'].opTime.ts.toBigInt());
-    const filter = {
-      ts: { $gte: new Timestamp(timestampAt(now - window)) },
-      $or: [{ op: 'd' }, { 'o.applyOps.op': 'd' }],
-    };
-    const options = {
-      sort: { $natural: -1 },
-      projection: { ts: 1 },
-      maxTimeMS: remaining(),
-      comment: COMMENT,
-    } as const;
-    const deletion = await oplogOf(client).findOne(filter, options);
-    const age =
-      deletion === null ? window : Math.max(command.ageMillis, now - timeOf(deletion['ts'].toBigInt()));
-    if (age < window)
-      update({
-        message: `waiting ${formatDuration(window - age)} for deleted documents to leave the snapshot history`,
-      });
-    await sleep(Math.max(0, window - age), undefined, { signal });
+  const window = Number(parameters['minSnapshotHistoryWindowInSeconds']) * SECOND + SECOND;
+  // The window follows the commit point, which a wrong clock can hold back.
+  const deadline = performance.now() + window + IDLE_DELAY - command.ageMillis;
+  const windowStart = async (): Promise<Millis> =>
+    timeOf((await admin.command({ hello: 1 }))['lastWrite'].majorityOpTime.ts.toBigInt()) - window;
+  const deletedAt = performance.now() < deadline ? await lastDeletion(job, await windowStart()) : 0;
+  while (performance.now() < deadline && (await windowStart()) < deletedAt) {
+    job.update({
+      message: `waiting up to ${formatDuration(window - SECOND)} for deleted documents to leave the snapshot history`,
+    });
+    await sleep(SECOND, undefined, { signal });
   }
   // Only a checkpoint shows the blocks that recent deletions have freed.
   await admin.command({ fsync: 1 });
+}
+
+/** Zero if no document was deleted since that time. */
+async function lastDeletion({ client, remaining }: Job, since: Millis): Promise<Millis> {
+  const filter = {
+    ts: { $gte: new Timestamp(timestampAt(since)) },
+    $or: [{ op: 'd' }, { 'o.applyOps.op': 'd' }],
+  };
+  const options = {
+    sort: { $natural: -1 },
+    projection: { ts: 1 },
+    maxTimeMS: remaining(),
+    comment: COMMENT,
+  } as const;
+  const entry = await oplogOf(client).findOne(filter, options);
+  return entry === null ? 0 : timeOf(entry['ts'].toBigInt());
 }
 
 /** Repeats while that is worthwhile, because one pass can leave half of the free space. */
@@ -126,7 +134,7 @@ async function compactCollection(job: Job, collection: StoredCollection): Promis
     } catch (failure) {
       if (codeOf(failure) === NAMESPACE_NOT_FOUND) return;
       if (attempt === ATTEMPTS || !BUSY.includes(codeOf(failure))) throw failure;
-      await sleep(NO_OP_INTERVAL, undefined, { signal });
+      await sleep(RETRY_DELAY, undefined, { signal });
     }
     unused = await readUnusedSpace(client, collection);
   }
