@@ -13,3 +13,12 @@ export function remembered<Answer>(limit: number, make: (text: string) => Answer
     return answer;
   };
 }
+
+/** A pure function of an immutable object, which remembers its answer for as long as the object lives. */
+export function perObject<Key extends object, Answer>(make: (key: Key) => Answer): (key: Key) => Answer {
+  const known = new WeakMap<Key, Answer>();
+  return (key) => {
+    if (!known.has(key)) known.set(key, make(key));
+    return known.get(key) as Answer;
+  };
+}

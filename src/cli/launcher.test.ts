@@ -100,6 +100,9 @@ test('a missing or old Node is reported with a fix', async () => {
     expect((await start(join(root, 'bin/belay'), [agent], only).ended).out).toContain(
       '--max-semi-space-size=4 --no-allocation-site-pretenuring --expose-gc',
     );
+  expect((await start(join(root, 'bin/belay'), ['server'], only).ended).out).toContain(
+    '--max-semi-space-size=16',
+  );
   rmSync(join(tools, 'node'));
   for (const name of ['sh', 'readlink', 'dirname', 'uname', 'cat']) {
     const real = ['/usr/bin', '/bin'].map((folder) => join(folder, name)).find((file) => existsSync(file));

@@ -26,7 +26,12 @@ const addingEndCodes = (reasonField: string, codeField: string) =>
     const reason = textAt(value, reasonField);
     if (reason !== undefined)
       return { ...value, [codeField]: value[codeField] ?? RANGE_END_CODES.get(reason) ?? 'Other' };
-    return Object.fromEntries(Object.entries(value).map(([field, part]) => [field, translate(part)]));
+    let translated = value;
+    for (const field in value) {
+      const part = translate(value[field]);
+      if (part !== value[field]) translated = { ...translated, [field]: part };
+    }
+    return translated;
   };
 const withEndCodes = addingEndCodes('endReason', 'endCode');
 const withRangeEndCodes = addingEndCodes('rangeEndReason', 'rangeEndCode');

@@ -2,6 +2,7 @@
 
 import { parseJson } from '../../base/attempt.ts';
 import type { LockRequest } from '../../base/lock.ts';
+import { perObject } from '../../base/memo.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.ts';
@@ -132,15 +133,7 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
   };
 }
 
-/** Memoized, because stored objects are immutable. */
-function desiredOf(object: StoredObject<'MongoDB'>): Desired {
-  const known = translated.get(object);
-  if (known !== undefined) return known;
-  const desired = desiredFrom(object);
-  translated.set(object, desired);
-  return desired;
-}
-const translated = new WeakMap<StoredObject, Desired>();
+const desiredOf = perObject((object: StoredObject<'MongoDB'>): Desired => desiredFrom(object));
 
 function report(
   { object, desired, state }: Cluster,

@@ -11,11 +11,14 @@ export function observePreserved(
   const hosts = volumesOnHostDisk
     ? agents.hosts()
     : members.flatMap(({ host }) => agents.host(host ?? '') ?? []);
-  const preserved = hosts.flatMap(
-    ({ facts }) =>
-      facts.preserved
-        ?.filter(({ clusterUid }) => clusterUid === uid)
-        .map((files) => ({ ...files, host: facts.name })) ?? [],
-  );
+  // Few of a fleet's hosts have any, and `flatMap` over all of them is slow.
+  const preserved = hosts
+    .filter(({ facts }) => facts.preserved?.length)
+    .flatMap(
+      ({ facts }) =>
+        facts.preserved
+          ?.filter(({ clusterUid }) => clusterUid === uid)
+          .map((files) => ({ ...files, host: facts.name })) ?? [],
+    );
   return preserved.length === 0 ? {} : { preserved };
 }

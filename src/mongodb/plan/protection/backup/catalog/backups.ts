@@ -1,5 +1,6 @@
 /** The database's Backup objects, and the results of each schedule. */
 
+import { perObject } from '../../../../../base/memo.ts';
 import { waitingPeriod } from '../../../../../base/periods.ts';
 import { CLOCK_TOLERANCE, type Period } from '../../../../../base/uncertainTimes.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
@@ -162,29 +163,23 @@ function withLateSuccess(
     : { ...status, ...succeededStatus(found), finishedAt: timeText(input.now) };
 }
 
-const cache = new WeakMap<PlannerInput, readonly BackupRequest[]>();
-
 /** Oldest first, with the results and storage checks that the objects do not show yet. */
-export function backupsOf(input: PlannerInput): readonly BackupRequest[] {
-  const backups =
-    cache.get(input) ??
-    withSuspects(
-      input,
-      (input.observed.backup?.backups ?? []).map((backup) => {
-        const status =
-          backupState(input.state).ended.find(({ uid }) => uid === backup.uid)?.status ?? backup.status;
-        return withProof(input, {
-          ...backup,
-          status: withChecks(
-            { ...backup, status: withLateSuccess(input, backup.uid, status) },
-            storageOf(input, status.storage),
-          ),
-        });
-      }),
-    );
-  cache.set(input, backups);
-  return backups;
-}
+export const backupsOf = perObject((input: PlannerInput): readonly BackupRequest[] =>
+  withSuspects(
+    input,
+    (input.observed.backup?.backups ?? []).map((backup) => {
+      const status =
+        backupState(input.state).ended.find(({ uid }) => uid === backup.uid)?.status ?? backup.status;
+      return withProof(input, {
+        ...backup,
+        status: withChecks(
+          { ...backup, status: withLateSuccess(input, backup.uid, status) },
+          storageOf(input, status.storage),
+        ),
+      });
+    }),
+  ),
+);
 
 export const unfinishedBackups = (input: PlannerInput): readonly BackupRequest[] =>
   backupsOf(input).filter(({ status }) => isUnfinished(status));
@@ -194,10 +189,11 @@ export const isEarlier = ({ state }: PlannerInput, { status }: BackupRequest): b
   (status.prefix ?? state.backupPrefix) !== state.backupPrefix;
 
 /** Successful backups whose files exist, oldest data first. */
-export const allStoredBackups = (input: PlannerInput): readonly BackupRequest[] =>
+export const allStoredBackups = perObject((input: PlannerInput): readonly BackupRequest[] =>
   backupsOf(input)
     .filter(({ status, deleting }) => status.state === 'Succeeded' && !deleting)
-    .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo));
+    .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo)),
+);
 
 /** Those of the current history. */
 export const storedBackups = (input: PlannerInput): readonly BackupRequest[] =>

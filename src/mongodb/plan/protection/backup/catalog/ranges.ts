@@ -1,5 +1,6 @@
 /** The times to which a database can be restored, and those that damage or a wrong clock leaves out. */
 
+import { perObject } from '../../../../../base/memo.ts';
 import { joinPeriods, type Period } from '../../../../../base/uncertainTimes.ts';
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../../model/index.ts';
@@ -47,7 +48,13 @@ function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd 
   return oplogMethodOf(status).rangeEnd(input, backup, listed);
 }
 
-export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd {
+const rangeEnds = perObject((input: PlannerInput) =>
+  perObject((backup: BackupRequest) => findRangeEnd(input, backup)),
+);
+
+export const rangeEndOf = (input: PlannerInput, backup: BackupRequest): RangeEnd => rangeEnds(input)(backup);
+
+function findRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd {
   const range = withReplayLimit(
     withoutFuture(reportedRangeEnd(input, backup), backup.status, input.now),
     backup,
