@@ -6,6 +6,7 @@
  *
  * Layout: magic `BLY1` · key id (8) · nonce (12) · sealed data key (32) · tag (16) · nonce (12) · ciphertext · tag (16)
  */
+
 import { Buffer } from 'node:buffer';
 import {
   createCipheriv,
@@ -16,6 +17,7 @@ import {
   randomBytes,
 } from 'node:crypto';
 import { type BelayError, permanent } from '../base/error.ts';
+import { perObject } from '../base/memo.ts';
 import { type Secret, secret } from '../base/secret.ts';
 
 /** 256 bits. Only the sealing functions look inside. */
@@ -120,12 +122,7 @@ function derive(key: MasterKey, use: string, bytes: number): Buffer {
 }
 const derived = new WeakMap<MasterKey, Map<string, Buffer>>();
 
-function wrappingKey(key: MasterKey): KeyObject {
-  const wrapping = wrappingKeys.get(key) ?? createSecretKey(derive(key, 'wrap', KEY_BYTES));
-  wrappingKeys.set(key, wrapping);
-  return wrapping;
-}
-const wrappingKeys = new WeakMap<MasterKey, KeyObject>();
+const wrappingKey = perObject((key: MasterKey): KeyObject => createSecretKey(derive(key, 'wrap', KEY_BYTES)));
 
 // Node takes longer to check the type of a raw key than to use it, so these take key objects.
 function encrypt(key: KeyObject, bound: string, value: Buffer): Buffer {

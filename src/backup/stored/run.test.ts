@@ -40,7 +40,7 @@ test('the check of a backup continues while the storage answers, and ends an hou
   vi.advanceTimersByTime(HOUR + MINUTE);
   expect(await result).toMatchObject({
     code: 'StorageUnavailable',
-    message: expect.stringContaining('reading the backup made no progress'),
+    message: expect.stringContaining('and its oplog made no progress'),
   });
 });
 

@@ -47,8 +47,8 @@ export async function runStorageCommand(
   fenced?: AbortSignal,
   tools = OWN_TOOLS,
 ): Promise<StorageResult> {
-  const pending = pendingText(command);
-  if (pending === null) return run(command, tools, timeoutMillis, fenced);
+  const work = backgroundWork(command);
+  if (work === null) return run(command, tools, timeoutMillis, fenced);
   const key = JSON.stringify(command);
   const forget = (): unknown => background.get(key) === running && background.delete(key);
   const running: Promise<StorageResult> =
@@ -56,14 +56,14 @@ export async function runStorageCommand(
   background.set(key, running);
   const result = await bounded(systemClock, running, timeoutMillis * 0.8).catch(() => null);
   if (result !== null) forget();
-  return result ?? { ok: false, code: 'StorageUnavailable', pending: true, message: pending };
+  return result ?? { ok: false, code: 'StorageUnavailable', pending: true, message: `still ${work}` };
 }
 
 /** Null for a command that does not continue in the background. */
-function pendingText(command: StorageCommand): string | null {
-  if (command.kind === 'verify') return `still reading backup ${command.backup} and its oplog`;
-  if (command.kind === 'extendLocks') return 'still extending the locks';
-  return command.kind === 'deleteBackup' && isSnapshotName(command.backup) ? 'restic is still pruning' : null;
+function backgroundWork(command: StorageCommand): string | null {
+  if (command.kind === 'verify') return `reading backup ${command.backup} and its oplog`;
+  if (command.kind === 'extendLocks') return 'extending the locks';
+  return command.kind === 'deleteBackup' && isSnapshotName(command.backup) ? 'pruning' : null;
 }
 
 /** Without a timeout, the command continues while it makes progress. */
@@ -101,12 +101,7 @@ async function run(
       return dispatch(files, command, tools, { signal, onSpawn }).finally(() => requireMarker(storage));
     };
     if (timeoutMillis !== null) return await bounded(systemClock, work(), timeoutMillis);
-    const what =
-      command.kind === 'verify'
-        ? 'reading the backup'
-        : command.kind === 'extendLocks'
-          ? 'locking'
-          : 'pruning';
+    const what = backgroundWork(command) ?? command.kind;
     return await whileProgressing({ what, limit: STALL_LIMIT, measure }, ({ advance }) => work(advance));
   } catch (error) {
     return storageFailure(storage, error);

@@ -266,24 +266,27 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
     ],
     ['Drill failed', failed && `${ago(failed.at, now)}: ${failed.message}`],
     ['Next drill', drills.next && moment(drills.next)],
-    ...(backup.destinations ?? []).map((each): Field => {
-      const { lastProven, lastFailed } =
-        drills.storages?.find(({ storage }) => storage === each.storage) ?? {};
-      const ranges = each.restorable.map(({ from, to }) => range(from, to)).join(' and ');
-      const parts = [
-        ranges === ''
-          ? 'nothing restorable yet'
-          : `${ranges} (${age(each.restorable.at(-1)?.to ?? '', now)} ago)`,
-        each.proof && PROOF_WORDS[each.proof.state],
-        lastFailed
-          ? 'drill failed'
-          : lastProven
-            ? `drill passed ${age(lastProven.at, now)} ago`
-            : 'no drill yet',
-        each.protectedUntil && `protected until ${moment(each.protectedUntil)}`,
-        each.problem,
-      ];
-      return [`On ${each.storage}`, parts.filter(Boolean).join('; ')];
-    }),
+    ...(backup.destinations ?? []).map((each) => destinationField(each, drills, now)),
   ];
+}
+
+type Destination = NonNullable<NonNullable<MongoDBStatus['backup']>['destinations']>[number];
+
+function destinationField(
+  { storage, restorable, proof, protectedUntil, problem }: Destination,
+  drills: NonNullable<MongoDBStatus['drills']>,
+  now: Millis,
+): Field {
+  const { lastProven, lastFailed } = drills.storages?.find((each) => each.storage === storage) ?? {};
+  const passed = lastProven ? `drill passed ${age(lastProven.at, now)} ago` : 'no drill yet';
+  const ranges = restorable.map(({ from, to }) => range(from, to)).join(' and ');
+  const last = restorable.at(-1);
+  const parts = [
+    last ? `${ranges} (${age(last.to, now)} ago)` : 'nothing restorable yet',
+    proof && PROOF_WORDS[proof.state],
+    lastFailed ? 'drill failed' : passed,
+    protectedUntil && `protected until ${moment(protectedUntil)}`,
+    problem,
+  ];
+  return [`On ${storage}`, parts.filter(Boolean).join('; ')];
 }

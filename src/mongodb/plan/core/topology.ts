@@ -1,5 +1,7 @@
 /** Names, order and addresses of a cluster's members. */
+
 import { hostPort } from '../../../base/address.ts';
+import { perObject } from '../../../base/memo.ts';
 import { type PodProcess, statefulSetNames } from '../../../model/kinds/kubernetes.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
@@ -24,14 +26,9 @@ export const replicaSetName = (desired: Pick<Desired, 'name' | 'replicaSetName'>
   desired.replicaSetName ?? desired.name;
 
 /** The groups in creation and rollout order: config servers, shards, routers. */
-export function groupsOf(desired: Desired): readonly Group[] {
-  const found = groups.get(desired);
-  if (found !== undefined) return found;
-  const made = withPods(makeGroups(desired), desired);
-  groups.set(desired, made);
-  return made;
-}
-const groups = new WeakMap<Desired, readonly Group[]>();
+export const groupsOf = perObject((desired: Desired): readonly Group[] =>
+  withPods(makeGroups(desired), desired),
+);
 
 function makeGroups(desired: Desired): readonly Group[] {
   const { name, sharded } = desired;
@@ -119,22 +116,18 @@ export const positionOf = (member: Pick<MemberState, 'index' | 'place'>): number
 export const isReplacement = (state: Pick<State, 'members'>, member: MemberState): boolean =>
   member.replacement !== undefined && state.members.some((m) => m.name === member.replacement?.of);
 
-export function isBeingReplaced(
+const replacedNames = perObject((members: readonly MemberState[]): readonly string[] =>
+  members.flatMap((m) => (m.stage === 'removing' ? [] : (m.replacement?.of ?? []))),
+);
+
+export const isBeingReplaced = (
   { members }: Pick<State, 'members'>,
   member: Pick<MemberState, 'name'>,
-): boolean {
-  if (!replaced.has(members))
-    replaced.set(
-      members,
-      members.flatMap((m) => (m.stage === 'removing' ? [] : (m.replacement?.of ?? []))),
-    );
-  return replaced.get(members)?.includes(member.name) === true;
-}
-const replaced = new WeakMap<readonly MemberState[], readonly string[]>();
+): boolean => replacedNames(members).includes(member.name);
 
 /** The members not being removed, in `spec.memberConfig` order. A replacement counts once the old member has left. */
 export const stayingMembers = (state: Pick<State, 'members'>): readonly MemberState[] =>
-  orderOf(state).members;
+  orderOf(state.members).members;
 
 interface Order {
   readonly members: readonly MemberState[];
@@ -142,13 +135,9 @@ interface Order {
   readonly places: ReadonlyMap<string, number>;
 }
 /** Cached per list, because computing it for each member would be quadratic. */
-const orders = new WeakMap<readonly MemberState[], Order>();
-
-function orderOf(state: Pick<State, 'members'>): Order {
-  const known = orders.get(state.members);
-  if (known !== undefined) return known;
-  const members = state.members
-    .filter((m) => m.stage !== 'removing' && !isReplacement(state, m))
+const orderOf = perObject((all: readonly MemberState[]): Order => {
+  const members = all
+    .filter((m) => m.stage !== 'removing' && !isReplacement({ members: all }, m))
     .sort((a, b) => positionOf(a) - positionOf(b));
   const [places, sizes] = [new Map<string, number>(), new Map<string, number>()];
   for (const { name, replicaSet } of members) {
@@ -156,10 +145,8 @@ function orderOf(state: Pick<State, 'members'>): Order {
     places.set(name, place);
     sizes.set(replicaSet, place + 1);
   }
-  const order = { members, places };
-  orders.set(state.members, order);
-  return order;
-}
+  return { members, places };
+});
 
 /** The member's settings in the spec; null if it is surplus. A replacement gets the old member's settings. */
 export function wantedMember(
@@ -173,7 +160,7 @@ export function wantedMember(
     const process = processOf(group, member);
     return (process && group.component.members[group.pods.processes.indexOf(process)]) ?? null;
   }
-  const place = orderOf(state).places.get(member.name);
+  const place = orderOf(state.members).places.get(member.name);
   return place === undefined ? null : (group?.component.members[place] ?? null);
 }
 

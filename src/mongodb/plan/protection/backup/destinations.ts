@@ -2,6 +2,7 @@
  * A destination is a storage with a recovery window of its own: the main storage, or one of `spec.backup.copies`.
  * The rules for bases, retention and problems are written for one storage, and are applied to each destination in turn.
  */
+import { perObject } from '../../../../base/memo.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ProblemDraft } from '../../core/problems.ts';
 import type { State } from '../../core/types.ts';
@@ -21,22 +22,18 @@ export const copiesOf = ({ desired }: Pick<PlannerInput, 'desired'>): readonly s
 export const destinationNames = (input: Pick<PlannerInput, 'desired'>): readonly string[] =>
   input.desired.backup === undefined ? [] : [input.desired.backup.storage, ...copiesOf(input)];
 
-const cache = new WeakMap<PlannerInput, readonly [Destination, ...Destination[]]>();
-
 /** The main storage comes first. It also has the backups on storages that are no destination. */
-export function destinationsOf(input: PlannerInput): readonly [Destination, ...Destination[]] {
+export const destinationsOf = perObject((input: PlannerInput): readonly [Destination, ...Destination[]] => {
   const policy = input.desired.backup;
   const { copies, ...continuous } = policy?.continuous ?? { window: 0, interval: 0 };
   if (policy === undefined || copies === undefined) return [input];
-  const destinations = cache.get(input) ?? [
+  return [
     destinationOf(input, { ...policy, continuous }, undefined),
     ...copies.map(({ storage, window }) =>
       destinationOf(input, { ...policy, storage, continuous: { ...continuous, window } }, storage),
     ),
   ];
-  cache.set(input, destinations);
-  return destinations;
-}
+});
 
 /** The destination that has the backups on this storage. */
 export function destinationFor(input: PlannerInput, storage: string | undefined): Destination {

@@ -61,15 +61,14 @@ export function withExistingStorages(spec: Loose, writable: readonly string[]): 
   const [main, ...others] = [...new Set(destinationStorages(spec))].filter((name) => writable.includes(name));
   const lost = destinationStorages(spec).filter((name) => !writable.includes(name));
   if (main === undefined) return { spec, notes: [] };
-  const copies = others.flatMap(
-    (name) => listAt(spec, 'backup', 'copies').find((copy) => textAt(copy, 'storage') === name) ?? [],
-  );
+  const copyOn = (storage: string): unknown =>
+    listAt(spec, 'backup', 'copies').find((copy) => textAt(copy, 'storage') === storage);
+  const copies = others.flatMap((storage) => copyOn(storage) ?? []);
   const schedules = listAt(spec, 'backup', 'schedules').filter(
     (each) => !lost.includes(textAt(each, 'storage') ?? ''),
   );
   // A copy that becomes the main storage keeps its window, because a shorter one would delete its backups.
-  const promoted = listAt(spec, 'backup', 'copies').find((copy) => textAt(copy, 'storage') === main);
-  const backup = { ...without(mapAt(spec, 'backup'), 'copies'), ...mapAt(promoted), schedules };
+  const backup = { ...without(mapAt(spec, 'backup'), 'copies'), ...mapAt(copyOn(main)), schedules };
   const note = `this installation lacks BackupStorage ${formatList(lost)}, so the backups go only to ${formatList([main, ...others])}; add another to spec.backup.copies`;
   return {
     spec: { ...spec, backup: { ...backup, ...(copies.length > 0 && { copies }) } },

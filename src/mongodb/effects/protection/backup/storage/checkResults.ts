@@ -1,4 +1,5 @@
 /** What the last check of a storage has found about some of its backups. */
+import { perObject } from '../../../../../base/memo.ts';
 import { timeOf } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import type { StorageFinding } from '../../../../plan/protection/backup/types.ts';
 import type { BackupObject, StorageObject } from '../catalog/objects.ts';
@@ -10,26 +11,18 @@ export interface CheckResults {
   readonly unchecked: readonly string[];
 }
 
-interface Index {
-  readonly missing: ReadonlySet<string>;
-  readonly findings: ReadonlyMap<string, StorageFinding>;
-  readonly unchecked: ReadonlySet<string>;
-}
-
 /** A storage can hold the backups of thousands of databases, and each looks up only its own. */
-const indexes = new WeakMap<StorageObject, Index>();
+const indexOf = perObject(({ status }: StorageObject) => ({
+  missing: new Set(status?.missing),
+  findings: new Map(status?.findings?.map((finding) => [finding.uid, finding])),
+  unchecked: new Set(status?.unchecked),
+}));
 
 export function resultsFor(
   storage: StorageObject,
   backups: readonly { readonly uid: string }[],
 ): CheckResults {
-  const { missing = [], findings = [], unchecked = [] } = storage.status ?? {};
-  const index = indexes.get(storage) ?? {
-    missing: new Set(missing),
-    findings: new Map(findings.map((finding) => [finding.uid, finding])),
-    unchecked: new Set(unchecked),
-  };
-  indexes.set(storage, index);
+  const index = indexOf(storage);
   const uids = backups.map(({ uid }) => uid);
   return {
     missing: uids.filter((uid) => index.missing.has(uid)),
@@ -38,39 +31,24 @@ export function resultsFor(
   };
 }
 
-const summaries = new WeakMap<StorageObject, string>();
+const summaryOf = perObject(({ metadata, status }: StorageObject): string =>
+  JSON.stringify([
+    [metadata.uid, metadata.generation, status?.observedGeneration],
+    [status?.phase, status?.conditions, status?.identity, status?.hostsWithoutMarker],
+    [status?.protection, status?.unreported],
+  ]),
+);
 
 /**
  * Changes with all that a storage means to one database. A check follows every backup of any database, and must not make all the
  * others plan again.
  */
 export function storageInputs(storage: StorageObject, backups: readonly BackupObject[]): readonly unknown[] {
-  const { metadata, status } = storage;
-  const {
-    lastChecked,
-    observedGeneration,
-    phase,
-    conditions,
-    identity,
-    hostsWithoutMarker,
-    protection,
-    unreported,
-  } = status ?? {};
-  const common = [
-    observedGeneration,
-    phase,
-    conditions,
-    identity,
-    hostsWithoutMarker,
-    protection,
-    unreported,
-  ];
-  const summary = summaries.get(storage) ?? JSON.stringify([metadata.uid, metadata.generation, ...common]);
-  summaries.set(storage, summary);
+  const lastChecked = storage.status?.lastChecked;
   const isCheckedSince = backups.every((backup) => timeOf(backup.status?.finishedAt) <= timeOf(lastChecked));
   const results = resultsFor(
     storage,
     backups.map((backup) => backup.metadata),
   );
-  return [summary, isCheckedSince || lastChecked, JSON.stringify(results)];
+  return [summaryOf(storage), isCheckedSince || lastChecked, JSON.stringify(results)];
 }

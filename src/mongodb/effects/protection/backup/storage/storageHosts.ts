@@ -1,5 +1,6 @@
 /** Chooses the hosts through which a storage is reached. */
 
+import { perObject } from '../../../../../base/memo.ts';
 import { isDedicatedHost } from '../../../../../channel/dedicatedHosts.ts';
 import type { State } from '../../../../plan/core/types.ts';
 import { type BackupObject, databaseKeyOf, type StorageUser } from '../catalog/objects.ts';
@@ -41,11 +42,9 @@ function folderHosts(backups: readonly BackupObject[], users: readonly StorageUs
 }
 
 /** A check asks for these once for each database of a storage. */
-const dedicated = new WeakMap<readonly StorageUser[], readonly string[]>();
-
-function dedicatedHostsOf(users: readonly StorageUser[]): readonly string[] {
-  const databases = (): readonly StorageUser[] => users.filter(({ kind }) => kind === 'MongoDB');
-  const hosts = dedicated.get(users) ?? databases().flatMap(hostsOf).filter(isDedicatedHost);
-  dedicated.set(users, hosts);
-  return hosts;
-}
+const dedicatedHostsOf = perObject((users: readonly StorageUser[]): readonly string[] =>
+  users
+    .filter(({ kind }) => kind === 'MongoDB')
+    .flatMap(hostsOf)
+    .filter(isDedicatedHost),
+);
