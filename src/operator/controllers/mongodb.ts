@@ -1,10 +1,11 @@
 /** Reconciles a MongoDB: gathers the inputs of the planner and carries out its actions. */
 
 import { randomBytes } from 'node:crypto';
+import { messageOf } from '../../base/error.ts';
 import type { MongoDB } from '../../model/index.ts';
 import { allowsShardRemoval } from '../../model/kinds/shards.ts';
 import { listAt, mapAt } from '../../model/schema/paths.ts';
-import { ApiError } from '../http.ts';
+import { ApiError, hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { architectureOf, staticProblems } from '../plan/architecture.ts';
 import { existingShards, hostnamesOf, otherDeployment, roleId } from '../plan/automationConfig.ts';
@@ -21,7 +22,7 @@ import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
 import { servicesOf } from '../plan/services.ts';
 import type { Pod, Resource } from '../plan/shapes.ts';
 import { pemSecret, statefulSetOf } from '../plan/statefulSet.ts';
-import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
+import { failed, Halt, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { withDeclaredUsers } from '../plan/users.ts';
 import { check, type Server, serverOf } from '../plan/validate.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
@@ -214,11 +215,8 @@ async function perform(scope: Scope, action: Action, observed: Observed): Promis
   switch (action.type) {
     case 'apply':
       return scope.apply(action.object);
-    case 'expand': {
-      const patch = { spec: { resources: { requests: { storage: action.size } } } };
-      scope.context.cache.record(await scope.writer.patch(action.object, patch));
-      return scope.event('Normal', 'VolumeResizing', `Expanding ${subject} to ${action.size}`);
-    }
+    case 'expand':
+      return expand(scope, action.object, action.size);
     case 'orphan':
       await scope.writer.delete(action.object, 'Orphan');
       return scope.event('Normal', 'VolumeResizing', `Recreating ${subject} without restarting its pods`);
@@ -227,6 +225,21 @@ async function perform(scope: Scope, action: Action, observed: Observed): Promis
       await scope.writer.delete(action.object);
       return scope.event('Normal', 'Deleted', `Deleted outdated ${subject}`);
   }
+}
+
+async function expand(scope: Scope, claim: KubeObject, storage: string): Promise<void> {
+  const subject = `PersistentVolumeClaim ${claim.metadata.name} to ${storage}`;
+  try {
+    scope.context.cache.record(
+      await scope.writer.patch(claim, { spec: { resources: { requests: { storage } } } }),
+    );
+  } catch (error) {
+    if (!hasStatus(error, 403)) throw error;
+    const fix =
+      'set allowVolumeExpansion in its StorageClass or raise the quota, or else revert the size or spec.storage.maxSize';
+    throw new Halt(failed('Refused', `Cannot expand ${subject}: ${messageOf(error)}; ${fix}`));
+  }
+  return scope.event('Normal', 'VolumeResizing', `Expanding ${subject}`);
 }
 
 /** Fails like a lost race if a claim of the pod was deleted after the plan was made. */

@@ -1,5 +1,6 @@
 // @module-tag real-periods
 /** The console's dialogs with a replica set on one host, as in the demo. */
+import { randomBytes } from 'node:crypto';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { HOUR } from '../../../src/base/units.ts';
@@ -40,6 +41,25 @@ test("a member's menu makes it the primary", async () => {
   await page.getByRole('dialog').getByRole('button', { name: 'Apply plan' }).click();
   await orders.member({ name, state: 'PRIMARY' });
   await sees(/^Complete$/);
+});
+
+test('a compaction shows the unused space in its plan, and then its result', async () => {
+  await orders.withClient(async (client) => {
+    const events = client.db('shop').collection('events');
+    await events.insertMany(
+      Array.from({ length: 2_000 }, () => ({ data: randomBytes(5_000) })),
+      { writeConcern: { w: 3 } },
+    );
+  });
+  await orders.commandOnEach({ setParameter: 1, minSnapshotHistoryWindowInSeconds: 3 });
+  await orders.commandOnEach({ fsync: 1 });
+  await orders.withClient((client) => client.db('shop').collection('events').deleteMany());
+  await button('Actions ▾').click();
+  await page.getByRole('menuitem', { name: 'Compact…' }).click();
+  await sees(/shop\.events [\d.]+ MiB of [\d.]+ MiB/);
+  expect(await inspect(page, 'compact')).toEqual([]);
+  await page.getByRole('dialog').getByRole('button', { name: 'Apply plan' }).click();
+  await sees(/returned .* of shop\.events/);
 });
 
 test('a host that runs a whole replica set gets the answer No, and no form', async () => {

@@ -1,0 +1,106 @@
+// @module-tag health
+/** A member's volume is a small tmpfs. The test resizes it as a CSI driver would. */
+import { randomBytes } from 'node:crypto';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { operate } from '../support/kubernetes/adoption.ts';
+import { clusterPid, ownCluster } from '../support/kubernetes/cluster.ts';
+import { Installation, mongodb } from '../support/kubernetes/installation.ts';
+import { kubectl, until } from '../support/kubernetes/kubectl.ts';
+import { run } from '../support/kubernetes/tools.ts';
+
+const CLASS = `small-${randomBytes(3).toString('hex')}`;
+const DIRECTORY = `/tmp/${CLASS}`;
+const CLAIM = 'pvc/data-orders-0';
+let belay: Installation;
+
+const onNode = (script: string) =>
+  run('nsenter', ['--target', String(clusterPid(ownCluster()!)), '--mount', 'sh', '-c', script]);
+const requested = () => belay.kubectl('get', CLAIM, '-o=jsonpath={.spec.resources.requests.storage}');
+const untilRequested = (size: string) =>
+  until(`a request for ${size}`, async () => (await requested()) === size);
+
+/** Leaves this many MiB free. */
+const fillUpTo = (freeMiB: number) =>
+  onNode(
+    `cd ${DIRECTORY} && rm -f ballast && fallocate -l $(($(df -m --output=avail . | tail -1) - ${freeMiB}))M ballast`,
+  );
+
+async function expandTo(mebibytes: number): Promise<void> {
+  await onNode(`mount -o remount,size=${mebibytes}m ${DIRECTORY}`);
+  const status = `status: {capacity: {storage: ${mebibytes}Mi}}`;
+  await belay.kubectl('patch', CLAIM, '--subresource', 'status', '-p', status);
+  await belay.phase('mdb/orders', 'Running');
+}
+
+describe.skipIf(ownCluster() === undefined)('a small volume', () => {
+  beforeAll(async () => {
+    await onNode(`mkdir ${DIRECTORY} && mount -t tmpfs -o size=2g,mode=777 tmpfs ${DIRECTORY}`);
+    const metadata = { name: CLASS };
+    const spec = {
+      storageClassName: CLASS,
+      capacity: { storage: '2Gi' },
+      accessModes: ['ReadWriteOnce'],
+      hostPath: { path: DIRECTORY },
+    };
+    const items = [
+      { apiVersion: 'storage.k8s.io/v1', kind: 'StorageClass', metadata, provisioner: 'belay.dev/none' },
+      { apiVersion: 'v1', kind: 'PersistentVolume', metadata, spec },
+    ];
+    await kubectl(['create', '-f', '-'], JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+    belay = await Installation.create('disk-space');
+    await belay.apply(
+      mongodb('orders', {
+        members: 1,
+        storage: { class: CLASS, size: '2Gi', maxSize: '4Gi' },
+        additionalMongodConfig: { setParameter: { minSnapshotHistoryWindowInSeconds: 3 } },
+      }),
+    );
+    await belay.phase('mdb/orders', 'Running');
+  });
+  afterAll(async () => {
+    await belay?.remove();
+    await kubectl(['delete', `pv/${CLASS}`, `storageclass/${CLASS}`, '--wait=false']);
+    await onNode(`rm -f ${DIRECTORY}/ballast; umount --lazy ${DIRECTORY}`);
+  });
+
+  test('an Operation returns the space of deleted documents', async () => {
+    const client = await belay.connect(await belay.addUser('orders'));
+    const events = client.db('shop').collection('events');
+    const size = async () => {
+      await client.db('admin').command({ fsync: 1 });
+      return (await client.db('shop').command({ collStats: 'events' }))['totalSize'];
+    };
+    await events.insertMany(
+      Array.from({ length: 4_000 }, (_, n) => ({ n: n % 10, data: randomBytes(5_000) })),
+    );
+    const before = await size();
+    await events.deleteMany({ n: { $ne: 0 } });
+    await operate(belay, 'orders', 'Compact');
+    expect(await size()).toBeLessThan(before / 2);
+  });
+
+  test('a StorageClass that forbids expansion is named, and the volume grows once it is allowed', async () => {
+    expect(await requested()).toBe('2Gi');
+    await fillUpTo(350);
+    const message = await until('the refusal', async () => {
+      const { status } = await belay.get('mdb/orders');
+      return status?.phase !== 'Running' && status?.message;
+    });
+    expect(message).toMatch(/allowVolumeExpansion.*spec\.storage\.maxSize/);
+    await kubectl(['patch', `storageclass/${CLASS}`, '-p', 'allowVolumeExpansion: true']);
+    await untilRequested('3Gi');
+    await expandTo(3_072);
+    expect(await requested()).toBe('3Gi');
+  });
+
+  test('the last step stops at the maximum, and removing the field shrinks and restarts nothing', async () => {
+    const pod = () => belay.kubectl('get', 'pod/orders-0', '-o=jsonpath={.metadata.uid}');
+    const before = await pod();
+    await fillUpTo(350);
+    await untilRequested('4Gi');
+    await expandTo(4_096);
+    await belay.patch('mdb/orders', { spec: { storage: { maxSize: null } } });
+    await belay.phase('mdb/orders', 'Running');
+    expect([await requested(), await pod()]).toEqual(['4Gi', before]);
+  });
+});
