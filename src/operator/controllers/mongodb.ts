@@ -1,11 +1,10 @@
 /** Reconciles a MongoDB: gathers the inputs of the planner and carries out its actions. */
 
 import { randomBytes } from 'node:crypto';
-import { messageOf } from '../../base/error.ts';
 import type { MongoDB } from '../../model/index.ts';
 import { allowsShardRemoval } from '../../model/kinds/shards.ts';
 import { listAt, mapAt } from '../../model/schema/paths.ts';
-import { ApiError, hasStatus } from '../http.ts';
+import { ApiError, hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { architectureOf, staticProblems } from '../plan/architecture.ts';
 import { existingShards, hostnamesOf, otherDeployment, roleId } from '../plan/automationConfig.ts';
