@@ -44,16 +44,14 @@ test("a member's menu makes it the primary", async () => {
 });
 
 test('a compaction shows the unused space in its plan, and then its result', async () => {
+  await orders.commandOnEach({ setParameter: 1, minSnapshotHistoryWindowInSeconds: 3 });
   await orders.withClient(async (client) => {
     const events = client.db('shop').collection('events');
-    await events.insertMany(
-      Array.from({ length: 2_000 }, () => ({ data: randomBytes(5_000) })),
-      { writeConcern: { w: 3 } },
-    );
-  });
-  await orders.commandOnEach({ setParameter: 1, minSnapshotHistoryWindowInSeconds: 3 });
-  await orders.commandOnEach({ fsync: 1 });
-  await orders.withClient((client) => client.db('shop').collection('events').deleteMany());
+    const documents = Array.from({ length: 2_000 }, () => ({ data: randomBytes(5_000) }));
+    await events.insertMany(documents, { writeConcern: { w: 3 } });
+    await orders.commandOnEach({ fsync: 1 });
+    await events.deleteMany();
+  }, 'databaseAdmin');
   await button('Actions ▾').click();
   await page.getByRole('menuitem', { name: 'Compact…' }).click();
   await sees(/shop\.events [\d.]+ MiB of [\d.]+ MiB/);
