@@ -13,8 +13,11 @@ const DIRECTORY = `/tmp/${CLASS}`;
 const CLAIM = 'pvc/data-orders-0';
 let belay: Installation;
 
-const onNode = (script: string) =>
-  run('nsenter', ['--target', String(clusterPid(ownCluster()!)), '--mount', 'sh', '-c', script]);
+function onNode(script: string) {
+  const namespaces = `/proc/${clusterPid(ownCluster()!)}/ns`;
+  const options = [`--mount=${namespaces}/mnt`, `--pid=${namespaces}/pid_for_children`];
+  return run('nsenter', [...options, 'sh', '-c', script]);
+}
 const requested = () => belay.kubectl('get', CLAIM, '-o=jsonpath={.spec.resources.requests.storage}');
 const untilRequested = (size: string) =>
   until(`a request for ${size}`, async () => (await requested()) === size);
