@@ -12,6 +12,7 @@ import { Scan } from '../../../src/backup/search/scan.ts';
 import { directoryFiles } from '../../../src/backup/storage/files.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { KIB, MIB } from '../../../src/base/units.ts';
+import type { DestructiveWrite } from '../../../src/protocol/oplogSearch.ts';
 import { scratch } from '../../support/agent/scratch.ts';
 import { releasedModule } from '../../support/release.ts';
 import {
@@ -138,6 +139,13 @@ test("release 0.4.0 and this version open each other's keys and files", async ()
   }
 });
 
+/** The control plane sorts the writes, so an agent may report them in any order. */
+function sorted(writes: readonly Pick<DestructiveWrite, 'position' | 'kind' | 'namespace'>[]) {
+  const keyOf = ({ position, kind, namespace }: (typeof writes)[number]) =>
+    `${position} ${kind} ${namespace}`;
+  return writes.toSorted((a, b) => keyOf(a).localeCompare(keyOf(b)));
+}
+
 test.for([1, 2, 3, 4, 5, 6])('release 0.4.0 finds the same writes in new segments: seed %i', async (seed) => {
   const released = await releasedModule<{ Scan: typeof Scan }>('0.4.0', 'src/backup/search/scan.ts');
   const seconds = 3_600;
@@ -152,10 +160,8 @@ test.for([1, 2, 3, 4, 5, 6])('release 0.4.0 finds the same writes in new segment
   const writes = expected.writes.map((write) =>
     sets.length > 1 && write.kind !== 'dropDatabase' ? { ...write, copyable: true } : write,
   );
-  const found = await finishScan(new Scan(query, HISTORY_PASSWORD), files, query);
-  // Nor did it say which counts are those of buckets.
-  expect({ ...found, writes: found.writes.map(({ buckets, ...write }) => write) }).toEqual({
-    ...expected,
-    writes,
-  });
+  // Nor did it know runs, or say which counts are those of buckets.
+  const { smallWrites, ...found } = await finishScan(new Scan(query, HISTORY_PASSWORD), files, query);
+  const foundWrites = found.writes.map(({ buckets, sweep, ...write }) => write);
+  expect({ ...found, writes: sorted(foundWrites) }).toEqual({ ...expected, writes: sorted(writes) });
 });

@@ -7,7 +7,7 @@ import { Stack } from '../../support/stack.ts';
 test('belay up --simulate creates, restarts and deletes a replica set under a writer', async () => {
   const stack = await Stack.up(['--simulate']);
   onTestFinished(() => stack.stop());
-  const db = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3 });
+  const db = await Database.create(stack, 'orders', { type: 'ReplicaSet', version: '8.0', members: 3 });
   await expect(db.apply({ backup: { storage: 'main' } })).rejects.toMatchObject({
     problems: [{ path: 'spec.backup', message: expect.stringContaining('without --simulate') }],
   });
