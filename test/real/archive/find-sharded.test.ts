@@ -72,7 +72,7 @@ test('the commands for a dropped database and a dropped time series collection g
   await runCommand(db, commandFor('old'));
   await runCommand(db, commandFor('shop.visits'));
   await db.withClient(async (client) => {
-    const copy = client.db(/--as (\w+)\.\*/.exec(commandFor('old'))?.[1]);
+    const copy = client.db(/--as '(\w+)\.\*'/.exec(commandFor('old'))?.[1]);
     for (const name of ['a', 'b']) expect(await copy.collection(name).distinct('_id')).toHaveLength(200);
     expect(
       await client
