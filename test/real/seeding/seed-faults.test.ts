@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { globSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { oplogEdge } from '../../../src/driver/oplog.ts';
-import { startWithoutPbm } from '../../support/archive.ts';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { crashControlPlane, killChild } from '../../support/hosts.ts';
@@ -22,6 +22,8 @@ beforeAll(async () => {
   db = await Database.create(stack, 'shop', {
     ...ONE_MEMBER,
     ...SEEDED,
+    // A proof runs restic too, which the tests would suspend in place of the download.
+    ...windowPolicy('disk', { proof: { enabled: false } }),
     version: MONGODB_7,
     additionalMongodConfig: { replication: { oplogSizeMB: 20 } },
   });

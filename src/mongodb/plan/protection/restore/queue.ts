@@ -86,9 +86,12 @@ function prepare(input: PlannerInput, request: RestoreRequest | undefined): Stat
 /** Begins the preparation again if the request now has another source. Null if it has not, or if that cannot be prepared. */
 function turnToOtherStorage(input: PlannerInput, { request: earlier }: Preparation): State | null {
   const [request] = queuedRestores(input);
-  if (request?.uid !== earlier.uid || sourceStatusOf(request).storage === earlier.source?.storage)
-    return null;
-  const state = prepare({ ...input, state: endPreparation(input.state) }, request);
+  if (request?.uid !== earlier.uid) return null;
+  const idle = { ...input, state: endPreparation(input.state) };
+  // An undo has a source only once it is accepted.
+  const accepted = acceptRestore(idle, request);
+  if (!accepted.ok || accepted.value.source?.storage === earlier.source?.storage) return null;
+  const state = prepare(idle, request);
   return state.restore?.preparation === undefined ? null : state;
 }
 
