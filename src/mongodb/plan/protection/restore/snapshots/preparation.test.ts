@@ -161,6 +161,26 @@ test('a restore does not wait for a member that has lost its volume', () => {
   expect(pending(lost)).toBe('orders-1 has not started');
 });
 
+test('an undo from a safety snapshot keeps its preparation', () => {
+  const f = new Fixture({ name: 'undo', undo: 'back', source: null });
+  f.add('safety', 'Succeeded', { type: 'snapshot' });
+  const files = {
+    snapshot: { id: 'abc', restoredBytes: GIB },
+    source: { name: 'orders', replicaSets: [{ name: 'orders', fileLayout: {} }] },
+    mongodbVersion: SOURCE.version,
+    featureCompatibilityVersion: SOURCE.fcv,
+  };
+  f.backups = f.backups.map((backup) => ({ ...backup, status: { ...backup.status, ...files } as never }));
+  const kept = { uid: 'b', name: 'back', namespaces: [], backup: 'safety', at: f.now, until: f.now + HOUR };
+  f.state = { ...f.state, restore: { kept: [kept] } };
+  f.observed = { ...f.observed, restoreUids: ['b', 'r'] };
+  expect(f.next()).toEqual(['prepareData 0', 'prepareData 1', 'prepareData 2']);
+  f.report(ALL, { state: 'running' });
+  expect(f.next()).toEqual([]);
+  f.report(ALL);
+  expect(f.next()).toEqual(['beginRestore']);
+});
+
 test('an interrupted job is sent again, a limited number of times', () => {
   const f = new Fixture();
   f.next();
