@@ -42,3 +42,21 @@ test('A5.4 credentials, what passes by itself and what does not are told apart b
   expect([91, 189, 10107, 11600, 13435, 262].map(of)).toEqual(Array(6).fill('transient'));
   expect([59, 103, 2].map(of)).toEqual(Array(3).fill('permanent'));
 });
+
+test.each([
+  [
+    'not authorized on admin to execute command { update: "system.users", updates: [ { u: { $set: { credentials: { SCRAM-SHA-256: { salt: "c2FsdA==" } } } } } ] }',
+    'not authorized on admin to execute command update',
+  ],
+  [
+    'not authorized on shop to execute command { insert: "cards", documents: [ { note: "a\nb", number: "4111" } ] }',
+    'not authorized on shop to execute command insert',
+  ],
+  ['Invalid user document { storedKey: "a2V5", serverKey: "a2V5" }', 'Invalid user document { ***'],
+  [
+    '{version: 2, term: 1} must be greater than the current',
+    '{version: 2, term: 1} must be greater than the current',
+  ],
+])('a refusal quotes no command and no credentials: %s', (fromServer, reported) => {
+  expect(refused(13, 'Unauthorized', fromServer).message).toBe(reported);
+});

@@ -1,13 +1,18 @@
 /** What helps against a refusal; the played agent of the deterministic world judges by it too. Pure. */
 
+import { Redactor } from '../../../base/redact.ts';
 import { isTemporaryCode } from '../../../driver/errorCodes.ts';
 import type { CommandOutcome } from '../../../protocol/goalConfig.ts';
 
 /** Authentication or privileges: only another credential helps. */
 const CREDENTIALS = new Set([13, 18]);
 
-/** What the server refuses with this code. */
-export function refused(code: number, codeName: string, message: string): Refusal {
+/** The server quotes the whole command that it does not authorize, with any keys and documents in it. */
+const QUOTED_COMMAND = /(?<=to execute command )\{ (\w+):.*/s;
+
+/** Classifies a server's error. Its message reaches the status, so it keeps only the name of a quoted command. */
+export function refused(code: number, codeName: string, serverMessage: string): Refusal {
+  const message = new Redactor().text(serverMessage.replace(QUOTED_COMMAND, '$1'));
   const kind = CREDENTIALS.has(code) ? 'credentials' : isTemporaryCode(code) ? 'transient' : 'permanent';
   return { kind: 'refused', code, codeName, message, class: kind };
 }

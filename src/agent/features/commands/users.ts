@@ -1,7 +1,7 @@
 /** Users and roles: the first one through the localhost exception, then everything else by the user administrator. */
 import { createHash, createHmac, pbkdf2, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual, promisify } from 'node:util';
-import { type Db, type Document, MongoServerError } from 'mongodb';
+import type { Db, Document } from 'mongodb';
 import type { Secret } from '../../../base/secret.ts';
 import { USER_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { parseUserCredentials, SCRAM, type ScramCredentials } from '../../../model/mongodb/scram.ts';
@@ -270,13 +270,7 @@ async function storeCredentials(
   const writer = 'config' in context ? admin(context, internalLogin(context.config)) : db;
   const { matchedCount } = await writer
     .collection<{ _id: string }>('system.users')
-    .updateOne({ _id: key(user) }, { $set: { credentials } }, { writeConcern: { w: 'majority' } })
-    .catch((failure: unknown) => {
-      // The server's message can quote the command, and with it the credentials.
-      if (failure instanceof MongoServerError)
-        failure.message = `cannot store the credentials of ${key(user)} (code ${failure.code})`;
-      throw failure;
-    });
+    .updateOne({ _id: key(user) }, { $set: { credentials } }, { writeConcern: { w: 'majority' } });
   await db.command({ invalidateUserCache: 1 });
   changes.credentialsStored = matchedCount === 1;
 }
