@@ -37,7 +37,7 @@ export class XfsDisk {
 
   /** Returns a function that frees the space again. */
   leaveFree(bytes: Bytes): () => void {
-    const filler = join(this.path, 'filler');
+    const filler = join(this.path, `filler-${bytes}`);
     execFileSync('fallocate', ['--length', String(Math.floor(this.freeBytes - bytes)), filler]);
     return () => rmSync(filler);
   }

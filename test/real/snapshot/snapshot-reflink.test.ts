@@ -195,12 +195,15 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
       methodReason: expect.stringContaining('the clone was deleted'),
       path: first.snapshot?.path,
     });
+    // The deleted clone has returned its space.
+    const freeMore = disk.leaveFree(0.7 * GIB);
     const { snapshot } = await backups.take('tight', SNAPSHOT);
     expect(snapshot).toMatchObject({
       method: 'twoPass',
       methodReason: expect.stringContaining('free space'),
     });
     free();
+    freeMore();
     await stack.until(() => disk.freeBytes > 2 * GIB, 'free space');
     const again = await backups.take('again', SNAPSHOT);
     expect(again.snapshot?.method).toBe('reflink');
