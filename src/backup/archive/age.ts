@@ -177,12 +177,19 @@ export async function* decrypt(identity: string | Identity, stored: Data): Async
   }
 }
 
+/** Keys are derived one at a time. Those of a fleet would otherwise occupy all the threads that files and DNS lookups need. */
+let lastDerivation: Promise<unknown> = Promise.resolve();
+
 function passwordKey(password: string, salt: Buffer, workFactor: number): Promise<Buffer> {
   const labelled = Buffer.concat([Buffer.from('age-encryption.org/v1/scrypt'), salt]);
   const options = { N: 2 ** workFactor, r: 8, p: 1, maxmem: 2 ** (MAX_WORK_FACTOR + 11) };
-  return new Promise((resolve, reject) =>
-    scrypt(password, labelled, KEY, options, (error, key) => (error ? reject(error) : resolve(key))),
-  );
+  const derive = (): Promise<Buffer> =>
+    new Promise((resolve, reject) =>
+      scrypt(password, labelled, KEY, options, (error, key) => (error ? reject(error) : resolve(key))),
+    );
+  const derivation = lastDerivation.then(derive);
+  lastDerivation = derivation.catch(() => {});
+  return derivation;
 }
 
 /** Opens a file that was encrypted with a password. Unlike the library's identity, it does not block the main thread. */

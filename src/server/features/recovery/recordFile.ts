@@ -14,18 +14,29 @@ export interface RecordPlace extends SnapshotRepository {
 /** `unreadable`: the file is damaged, or has another password. */
 export type StoredRecord = DatabaseRecord | 'absent' | 'unreadable';
 
-/** Throws if the storage fails, because that says nothing about the record. */
-export async function readRecord({ storages, storage, password, hosts }: RecordPlace): Promise<StoredRecord> {
-  const { record } = succeeded(await storages.run({ kind: 'record', storage }, hosts));
-  if (record === undefined) return 'absent';
-  const text = await decryptWithPassword(password.reveal(), Buffer.from(record, 'base64'));
+/** Returns the encrypted file in base64. Throws if the storage fails, because that says nothing about the record. */
+export const readRecordFile = async ({
+  storages,
+  storage,
+  hosts,
+}: RecordPlace): Promise<string | undefined> =>
+  succeeded(await storages.run({ kind: 'record', storage }, hosts)).record;
+
+export async function openRecord({ password }: RecordPlace, file: string | undefined): Promise<StoredRecord> {
+  if (file === undefined) return 'absent';
+  const text = await decryptWithPassword(password.reveal(), Buffer.from(file, 'base64'));
   return parseRecord(text ?? '') ?? 'unreadable';
 }
 
+export const readRecord = async (place: RecordPlace): Promise<StoredRecord> =>
+  openRecord(place, await readRecordFile(place));
+
+/** Returns the file, as `readRecordFile` would. */
 export async function writeRecord(
   { storages, storage, password, hosts }: RecordPlace,
   record: DatabaseRecord,
-): Promise<void> {
-  const file = await encryptWithPassword(password.reveal(), JSON.stringify(record));
-  succeeded(await storages.run({ kind: 'record', storage, data: file.toString('base64') }, hosts));
+): Promise<string> {
+  const data = (await encryptWithPassword(password.reveal(), JSON.stringify(record))).toString('base64');
+  succeeded(await storages.run({ kind: 'record', storage, data }, hosts));
+  return data;
 }

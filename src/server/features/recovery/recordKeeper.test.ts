@@ -1,5 +1,5 @@
 /** The keeper on a real directory. The rig's database has no backups, so the test adds them to what the keeper sees. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Decrypter } from 'age-encryption';
@@ -8,7 +8,7 @@ import { admitted, appUser, clusterKey, create, replicaSet } from '../../../../t
 import { makeApi } from '../../../../test/support/server/rig.ts';
 import { runStorageCommand } from '../../../backup/stored/run.ts';
 import { secret } from '../../../base/secret.ts';
-import { MINUTE } from '../../../base/units.ts';
+import { HOUR, MINUTE } from '../../../base/units.ts';
 import { databaseCaSecret, namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import type { StorageCommand, StorageResult } from '../../../protocol/storageCommands.ts';
@@ -20,7 +20,7 @@ import { RecordKeeper } from './recordKeeper.ts';
 const APP_PASSWORD = namedSecret('default', 'app', 'password');
 const STORAGE_PASSWORD = namedSecret('default', 'key', 'password');
 
-test('the record follows a password, survives a mistyped one, and reports a failure', async () => {
+test('the record follows a password, survives a mistyped one, reports a failure, and is repaired', async () => {
   const api = await makeApi();
   const path = mkdtempSync(join(tmpdir(), 'belay-record-'));
   onTestFinished(() => api.close().then(() => rmSync(path, { recursive: true })));
@@ -94,4 +94,9 @@ test('the record follows a password, survives a mistyped one, and reports a fail
   await setSecret(STORAGE_PASSWORD, 'right');
   await expect.poll(stored, POLL).toMatchObject({ secrets: { 'app/password': 'second' } });
   await expect.poll(() => after(MINUTE, problems), POLL).not.toContain('RecordOutdated');
+
+  writeFileSync(join(path, 'database.json.age'), 'damaged');
+  await expect
+    .poll(() => after(2 * HOUR, stored), POLL)
+    .toMatchObject({ secrets: { 'app/password': 'second' } });
 }, 120_000);

@@ -27,7 +27,7 @@ import { changeObject } from '../../objects/objects.ts';
 import { stateOf } from '../../objects/scene.ts';
 import { LIST_LIMIT } from '../backups/service.ts';
 import { type ContentDeps, recordContent } from './recordContent.ts';
-import { type RecordPlace, readRecord, writeRecord } from './recordFile.ts';
+import { openRecord, type RecordPlace, readRecordFile, writeRecord } from './recordFile.ts';
 
 const RETRY_INTERVAL: Millis = waitingPeriod(30 * SECOND);
 /** Finds a file that was deleted or damaged. */
@@ -47,6 +47,8 @@ interface Entry {
   isQueued: boolean;
   /** Of the place, the password and the content, when the file was last known to be current. */
   digest?: string | undefined;
+  /** Of that digest and the file. Decrypting takes a tenth of a second, so an unchanged file is not opened again. */
+  fileDigest?: string;
   /** The sealed secrets that it depends on. */
   sources: readonly string[];
   /** The last attempt failed. One failure is not reported. */
@@ -194,7 +196,11 @@ export class RecordKeeper {
     const digest = hash('sha256', JSON.stringify([repository.storage, repository.password.reveal(), record]));
     if (digest === entry.digest) return true;
     entry.digest = undefined;
-    await replaceRecord({ ...repository, storages, hosts: storageHosts({ state }) }, record);
+    const place = { ...repository, storages, hosts: storageHosts({ state }) };
+    const digestWith = (file = ''): string => hash('sha256', digest + file);
+    const file = await readRecordFile(place);
+    if (digestWith(file) !== entry.fileDigest)
+      entry.fileDigest = digestWith(await replaceRecord(place, file, record));
     entry.digest = digest;
     return true;
   }
@@ -217,10 +223,14 @@ export class RecordKeeper {
   }
 }
 
-/** A mistyped password must not replace the record that the password of the snapshots opens. */
-async function replaceRecord(place: RecordPlace, record: DatabaseRecord): Promise<void> {
-  const stored = await readRecord(place);
-  if (equalValues(stored, JSON.parse(JSON.stringify(record)))) return;
+/** Returns the current file. A mistyped password must not replace the record that the password of the snapshots opens. */
+async function replaceRecord(
+  place: RecordPlace,
+  file: string | undefined,
+  record: DatabaseRecord,
+): Promise<string> {
+  const stored = await openRecord(place, file);
+  if (file !== undefined && equalValues(stored, JSON.parse(JSON.stringify(record)))) return file;
   if (stored === 'unreadable') {
     const { storages, storage, password, hosts } = place;
     const listing = await storages.run({ kind: 'list', storage, snapshots: { password } }, hosts, LIST_LIMIT);
@@ -230,5 +240,5 @@ async function replaceRecord(place: RecordPlace, record: DatabaseRecord): Promis
     if (snapshots.length > 0 && snapshots.every(({ problem }) => problem !== undefined))
       throw refused('its password opens neither the record nor a snapshot');
   }
-  await writeRecord(place, record);
+  return writeRecord(place, record);
 }
