@@ -17,12 +17,14 @@ import {
   withFleet,
 } from './fleetProcesses.part.ts';
 import { type Watched, watchSteady } from './fleetSteady.part.ts';
-import { type BenchResult, compared, load, until } from './lib.ts';
+import { type BenchResult, compared, load, sleep, until } from './lib.ts';
 
 export const name = 'fleet-windows';
 export const withoutMongodb = true;
 
 const WARM_UP_SECONDS = 30;
+/** After its start, the control plane derives a key for the record of each database. */
+const RECORD_SECONDS = 0.15;
 
 /** Waits until a sample of the databases has its new snapshot, a running archive and no problem with its backups. */
 async function untilProtected(stack: Stack, { clusters }: FleetSize): Promise<void> {
@@ -38,7 +40,8 @@ async function untilProtected(stack: Stack, { clusters }: FleetSize): Promise<vo
 
 const steady = (version: Version, size: FleetSize): Promise<Watched> =>
   withFleet(version, size, async (fleet) => {
-    if (size.windowsSince) await untilProtected(fleet.stack, size);
+    if (size.windowsSince)
+      await Promise.all([untilProtected(fleet.stack, size), sleep(size.clusters * RECORD_SECONDS * SECOND)]);
     return watchSteady(fleet, WARM_UP_SECONDS, FLEET_OPTIONS.seconds);
   });
 

@@ -77,6 +77,16 @@ export class BatchWriter<State, Step extends AnyStep> {
     };
     return { status, updateCache };
   }
+
+  /** Frees the written statuses of deleted objects, and those of which the informer has received its own copy. */
+  releaseCopies({ cache, object }: Reconcile<State, Step>): void {
+    if (equalValues(cache.status, object.status)) cache.status = object.status;
+    for (const [uid, written] of cache.others) {
+      const other = this.#options.informer.byUid(uid);
+      if (other === null) cache.others.delete(uid);
+      else if (equalValues(written, other.status)) cache.others.set(uid, other.status);
+    }
+  }
 }
 
 const some = <K extends string, T>(

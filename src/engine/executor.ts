@@ -109,10 +109,8 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     // A cache entry made after the lease was lost would be stale when the lease returns.
     if (this.#options.leases.fence(uid)?.epoch !== fence.epoch) return null;
     this.#caches.set(uid, cache);
-    // Share the informer's copy once it has arrived: the status is the largest part of an entry.
-    if (cache.status !== object.status && equalValues(cache.status, object.status))
-      cache.status = object.status;
     const run: Reconcile<State, Step> = { uid, fence, cache, object };
+    this.#writer.releaseCopies(run);
     const later = this.#skipUntil(run);
     if (later !== null) return later;
     for (let round = 0; round < MAX_ROUNDS; round++) {
@@ -190,9 +188,9 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     if (changed !== null) return changed;
     const admitted = await this.#gatekeeper.acquire(run.cache, subject, observed, ready, plan.act?.wave);
     if (ready.length > 0 && admitted.steps.length === 0)
-      return this.#requeue(run, subject, observed, waiting(plan, admitted.waits));
+      return this.#requeue(run, subject, observed, waiting(plan, admitted.waits), now);
     if (ready.length === 0) {
-      const result = await this.#requeue(run, subject, observed, plan);
+      const result = await this.#requeue(run, subject, observed, plan, now);
       const { object, state } = subject;
       const idleFor = Math.min(RESYNC_PERIOD, (plan.retryAt ?? Number.POSITIVE_INFINITY) - clock.now());
       if (plan.converged && inputs !== null)
@@ -299,12 +297,13 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     subject: Subject<Desired, State>,
     observed: Observed,
     plan: AnyPlan<Step>,
+    plannedAt: Millis,
   ): Promise<RoundResult> {
     const { provider, clock, metrics } = this.#options;
     const now = clock.now();
     const working = (provider.locksInUse?.(subject) ?? []).length > 0;
     run.cache.heldSince = heldSince(run.cache.heldSince, plan, working, now);
-    const report = provider.report(subject, observed, plan, run.cache.status, now);
+    const report = provider.report(subject, observed, plan, run.cache.status, plannedAt);
     const outcomes = plan.converged ? run.cache.open.supersedeAll(now) : [];
     await this.#writer.commit(run, run.cache.state, { outcomes }, report);
     if (plan.converged) run.cache.open.clear();

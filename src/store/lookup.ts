@@ -1,16 +1,16 @@
-/** Reads that run in every reconcile. Building such a query costs more than SQLite's lookup, so it is compiled once. */
+/** Queries that run in every reconcile. Building such a query costs more than SQLite's lookup, so it is compiled once. */
 import { type CompiledQuery, type DialectAdapter, type RawBuilder, type Selectable, sql } from 'kysely';
 import type { Db, Tx } from './dialect.ts';
 import type { Tables } from './schema.ts';
 
-/** Returns a function that runs `select` with other values for its parameters. */
+/** Returns a function that runs the statement with other values for its parameters. */
 export function precompiled<Row>(
-  select: RawBuilder<Row>,
-): (db: Db | Tx, parameters: readonly string[]) => Promise<readonly Row[]> {
+  statement: RawBuilder<Row>,
+): (db: Db | Tx, parameters: readonly unknown[]) => Promise<readonly Row[]> {
   const compiled = new WeakMap<DialectAdapter, CompiledQuery<Row>>();
   return async (db, parameters) => {
     const { adapter } = db.getExecutor();
-    const query = compiled.get(adapter) ?? select.compile(db);
+    const query = compiled.get(adapter) ?? statement.compile(db);
     compiled.set(adapter, query);
     return (await db.executeQuery<Row>({ ...query, parameters })).rows;
   };

@@ -1,6 +1,7 @@
 /** Objects and their changes in SQL. */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { sql } from 'kysely';
 import type {
   ListQuery,
   NewObject,
@@ -13,7 +14,7 @@ import type {
 import { translateReleased } from '../model/released/texts.ts';
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, conflict, describeKey, notFound } from './errors.ts';
-import { rowByKey } from './lookup.ts';
+import { precompiled, rowByKey } from './lookup.ts';
 import { decodePosition, encodePosition } from './paging.ts';
 import { applyChange, type Draft, draftOf, numbered, type Outcome } from './rules.ts';
 import type { ObjectsTable } from './schema.ts';
@@ -23,6 +24,23 @@ import type { ChangeFilter, ChangeSlice } from './watch.ts';
 import type { Write } from './write.ts';
 
 const objectRow = rowByKey('objects', 'kind', 'namespace', 'name');
+/** Setting a key column makes SQLite rewrite its index entries, even if the value is unchanged. */
+const CHANGING = [
+  'generation',
+  'version',
+  'labels',
+  'annotations',
+  'finalizers',
+  'deleted_at',
+  'spec',
+  'status',
+] as const;
+const updateRow = precompiled(
+  sql`update objects set ${sql.join(CHANGING.map((column) => sql`${sql.ref(column)} = ${''}`))} where uid = ${''}`,
+);
+const insertChange = precompiled(
+  sql`insert into changes (version, type, kind, namespace, object) values (${sql.join(Array(5).fill(''))})`,
+);
 
 /** Reads one object. */
 export async function readObject(db: Db | Tx, key: ObjectKey): Promise<StoredObject | null> {
@@ -125,13 +143,11 @@ async function save(write: Write, type: ObjectEvent['type'], draft: Draft): Prom
   const object = numbered(draft, version);
   const { tx } = write;
   const row = encodeObject(object, version);
-  // Setting a key column makes SQLite rewrite its index entries, even if the value is unchanged.
-  const { kind, namespace, name: _, uid, ...changing } = row;
+  const { kind, namespace, uid } = row;
   if (type === 'ADDED') await tx.insertInto('objects').values(row).execute();
   else if (type === 'DELETED') await tx.deleteFrom('objects').where('uid', '=', uid).execute();
-  else await tx.updateTable('objects').set(changing).where('uid', '=', uid).execute();
-  const text = JSON.stringify(object);
-  await tx.insertInto('changes').values({ version, type, kind, namespace, object: text }).execute();
+  else await updateRow(tx, [...CHANGING.map((column) => row[column]), uid]);
+  await insertChange(tx, [version, type, kind, namespace, JSON.stringify(object)]);
   write.count(2);
   return object;
 }

@@ -1,5 +1,6 @@
 /** Planner input and output. */
 
+import { perObject } from '../../../base/memo.ts';
 import type { Millis } from '../../../base/units.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
@@ -290,3 +291,22 @@ export const withState = (input: PlannerInput, state: State): PlannerInput =>
 /** Each update sees the result of the previous one. */
 export const applyUpdates = (input: PlannerInput, updates: readonly StateUpdate[]): State =>
   updates.reduce((current, update) => withState(current, update(current)), input).state;
+
+const INPUT_FIELDS = ['desired', 'state', 'now', 'all'] as const;
+
+/** Remembers the results for each observation, so that the state updates, the plan and the status of a round share them. */
+export function perInput<Result>(compute: (input: PlannerInput) => Result): (input: PlannerInput) => Result {
+  const resultsFor = perObject(
+    (_: PlannerInput['observed']): { input: PlannerInput; result: Result }[] => [],
+  );
+  return (input) => {
+    const results = resultsFor(input.observed);
+    const known = results.findLast((each) =>
+      INPUT_FIELDS.every((field) => each.input[field] === input[field]),
+    );
+    if (known !== undefined) return known.result;
+    const result = compute(input);
+    results.push({ input, result });
+    return result;
+  };
+}

@@ -1,6 +1,8 @@
 /** The backup part of a database's observation. It is read from memory. */
 
+import { hash } from 'node:crypto';
 import type { Clock } from '../../../../base/clock.ts';
+import { perObject } from '../../../../base/memo.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { Agents } from '../../../../channel/agents.ts';
 import type { Informer } from '../../../../engine/informer.ts';
@@ -62,6 +64,19 @@ export const usesBackups = ({ backupIndex }: BackupDeps, { object, desired, stat
   backupIndex.restoresOf(object).length > 0 ||
   backupIndex.backupsNaming(desired).some((backup) => isBackupOf(backup, object));
 
+/** Changes with a Backup, except when its range grows. The reconcile itself writes that, and need not run again for it. */
+const fingerprintOf = perObject(({ metadata, status }: BackupObject): string => {
+  const range = { restorableUntil: Boolean(status?.restorableUntil), latest: Boolean(status?.latest) };
+  return hash(
+    'sha1',
+    JSON.stringify([
+      { ...metadata, resourceVersion: '' },
+      { ...status, ...range },
+    ]),
+    'base64',
+  );
+});
+
 /** The objects behind `observeBackups` for a database that only keeps its recovery window. Null if it does more. */
 export function cachedBackupInputs(
   { informer, backupIndex, storages }: BackupDeps,
@@ -83,7 +98,7 @@ export function cachedBackupInputs(
   return [
     storages.secretChanges,
     ...restores,
-    ...backups,
+    ...backups.map(fingerprintOf),
     ...used.flatMap((storage) => storageInputs(storage, backups)),
   ];
 }

@@ -15,6 +15,7 @@ import {
   storageNamesOf,
 } from './catalog/objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
+import { resultsFor } from './storage/checkResults.ts';
 import { backupActivity, StorageChecks } from './storage/storageChecks.ts';
 import { hostsOf, storageHosts } from './storage/storageHosts.ts';
 import { identityOf, keySecretsOf, passwordSecretOf } from './storage/storages.ts';
@@ -37,16 +38,18 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
   function storageChanged({ before, after }: ObjectChanged<'BackupStorage'>, storage: StoredObject): void {
     if (after === null) storages.delete(storage.metadata.uid);
     else storages.set(storage.metadata.uid, after);
-    const same =
-      before !== null &&
-      after !== null &&
-      (['missing', 'findings'] as const).every((field) =>
-        equalValues(before.status?.[field], after.status?.[field]),
+    const hasNewResults = ({ metadata }: BackupObject): boolean =>
+      before === null ||
+      after === null ||
+      !equalValues(resultsFor(before, [metadata]), resultsFor(after, [metadata]));
+    const affected = backupIndex
+      .usersOf(storage.metadata)
+      .flatMap<StoredObject | null>((user) =>
+        user.kind === 'Backup'
+          ? [informer.get(databaseKeyOf(user)), hasNewResults(user) ? user : null]
+          : user,
       );
-    for (const user of backupIndex.usersOf(storage.metadata)) {
-      if (user.kind === 'Backup') wake(informer.get(databaseKeyOf(user)));
-      if (user.kind === 'MongoDB' || !same) wake(user);
-    }
+    new Set(affected).forEach(wake);
   }
 
   function backupChanged(change: ObjectChanged<'Backup'>, backup: BackupObject): void {

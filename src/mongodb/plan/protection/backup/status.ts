@@ -1,7 +1,7 @@
 /** The status of each Backup, and the backup part of the database's status. */
 
 import { equalValues } from '../../../../base/equal.ts';
-import { formatDuration, HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
+import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
 import type { ProofSummary } from '../../../../model/kinds/proof.ts';
 import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
@@ -94,7 +94,9 @@ function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Parti
   return isMinorAdvance(input, backup, status) ? backup.status : status;
 }
 
-/** The archive advances every few seconds. A snapshot that has long had a successor shows that only every ten minutes. */
+/** The archive advances every few seconds. A snapshot that has long had a successor shows that only this often. */
+export const OLDER_RANGE_DELAY: Millis = 10 * MINUTE;
+
 function isMinorAdvance(input: PlannerInput, backup: BackupRequest, next: Partial<BackupStatus>): boolean {
   if (!hasArchive(backup) || (next.rangeEndReason ?? backup.status.rangeEndReason) !== undefined)
     return false;
@@ -109,7 +111,7 @@ function isMinorAdvance(input: PlannerInput, backup: BackupRequest, next: Partia
   };
   return (
     compareEnds(next, backup.status) > 0 &&
-    advance < 10 * MINUTE &&
+    advance < OLDER_RANGE_DELAY &&
     backupsOf(input).findLast(succeeds) !== undefined
   );
 }

@@ -1,6 +1,10 @@
 /** What the last check of a storage has found about some of its backups. */
 import { perObject } from '../../../../../base/memo.ts';
-import { timeOf } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+import { storedNameOf } from '../../../../../model/kinds/backup.ts';
+import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
+import { listedRangeOf } from '../../../../plan/protection/backup/catalog/ranges.ts';
+import { compareEnds, timeOf } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+import { OLDER_RANGE_DELAY } from '../../../../plan/protection/backup/status.ts';
 import type { StorageFinding } from '../../../../plan/protection/backup/types.ts';
 import type { BackupObject, StorageObject } from '../catalog/objects.ts';
 
@@ -51,4 +55,46 @@ export function storageInputs(storage: StorageObject, backups: readonly BackupOb
     backups.map((backup) => backup.metadata),
   );
   return [summaryOf(storage), isCheckedSince || lastChecked, JSON.stringify(results)];
+}
+
+interface FolderUse {
+  /** The uids of the Backups whose database is gone, and whose range awaits this listing. */
+  readonly awaited: readonly string[];
+  /** The members of the database report how far its archive reaches. */
+  readonly isArchiving: boolean;
+}
+
+/** Compares the Backups of one folder, oldest first, with the files that the storage has. */
+export function compareWithListing(
+  expected: readonly BackupObject[],
+  folder: StoredBackups | undefined,
+  { awaited, isArchiving }: FolderUse,
+): Pick<CheckResults, 'missing' | 'findings'> {
+  const stored = new Map(folder?.backups.map((backup) => [backup.name, backup]));
+  const missing: string[] = [];
+  const findings: StorageFinding[] = [];
+  for (const object of expected) {
+    const { uid } = object.metadata;
+    const backup = stored.get(storedNameOf(object.status ?? {}) ?? '');
+    const range = backup && folder && listedRangeOf(folder, backup);
+    const afterDeletion = awaited.includes(uid);
+    const status = object.status ?? {};
+    // The status of an older snapshot follows the archive with a delay. A finding for each would fill the storage's status.
+    const isOnlyDelayed =
+      isArchiving &&
+      status.continuous &&
+      status.rangeEndReason === undefined &&
+      !expected.slice(-2).includes(object) &&
+      timeOf(range?.restorableUntil) - timeOf(status.restorableUntil) < 2 * OLDER_RANGE_DELAY;
+    const isLonger = !isOnlyDelayed && compareEnds(range ?? {}, status) > 0;
+    if (backup === undefined) missing.push(uid);
+    else if (backup.problem || range?.rangeEndReason || isLonger || afterDeletion)
+      findings.push({
+        uid,
+        ...range,
+        ...(backup.problem && { problem: backup.problem }),
+        ...(afterDeletion && { afterDeletion }),
+      });
+  }
+  return { missing, findings };
 }

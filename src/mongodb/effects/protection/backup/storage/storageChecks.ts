@@ -6,15 +6,12 @@ import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../../engine/status.ts';
-import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import { lacks, supports, upgradeAdvice } from '../../../../../protocol/features.ts';
 import type { StorageTarget } from '../../../../../protocol/storage.ts';
 import type { ResticTrial, StorageResult, StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import { isUnfinished, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
-import { listedRangeOf } from '../../../../plan/protection/backup/catalog/ranges.ts';
-import { compareEnds, timeOf, timeText } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+import { timeOf, timeText } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { NOT_MOUNTED, notMountedText } from '../../../../plan/protection/backup/mounts.ts';
-import type { StorageFinding } from '../../../../plan/protection/backup/types.ts';
 import {
   type BackupObject,
   backupsAmong,
@@ -26,7 +23,7 @@ import {
 import { mayHaveFinished, unreportedBackups } from '../catalog/unreportedBackups.ts';
 import type { ReconcilerDeps } from '../observe.ts';
 import { flawOf, snapshotVerdict, wasPasswordInUse } from '../snapshots/storageSnapshots.ts';
-import { resultsFor } from './checkResults.ts';
+import { compareWithListing, resultsFor } from './checkResults.ts';
 import { storageHosts } from './storageHosts.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
 import { CHECK_INTERVAL, FolderListings, type Listing } from './storageListings.ts';
@@ -46,6 +43,8 @@ const LIST_LIMIT: Millis = 5 * MINUTE;
 /** A check waits this long for all its listings. After that, it only spaces their starts. */
 const LIST_WAIT: Millis = 10 * SECOND;
 const LIST_SPACING: Millis = 250;
+/** Each backup causes a check, whose work grows with all backups of the storage. This many add a second between two checks. */
+const BACKUPS_PER_SECOND_OF_PAUSE = 300;
 const NO_HOST = 'no connected host of their database is known to see the storage';
 const IN_RESTORE = 'RestoreInProgress';
 
@@ -88,6 +87,8 @@ export class StorageChecks implements Reconciler {
     }
     const { namespace, name, generation } = object.metadata;
     const now = clock.now();
+    const notBefore = pauseEnd(object, now);
+    if (notBefore > now) return notBefore;
     // A database can send a single backup to a storage that its spec does not name.
     const users = backupIndex
       .usersOf(object.metadata)
@@ -308,7 +309,7 @@ export class StorageChecks implements Reconciler {
     candidates: readonly BackupObject[],
   ): Promise<Listing> {
     const { metadata } = object;
-    const { storages, backupIndex, agents } = this.#deps;
+    const { storages, backupIndex, agents, informer } = this.#deps;
     const awaited = this.#awaitingLastWrites(expected);
     const sought = [...expected, ...candidates];
     const snapshots = hasSnapshots(sought) && {
@@ -329,13 +330,22 @@ export class StorageChecks implements Reconciler {
       lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
     if (stored === null || unsure) return notListed(object, expected, NO_HOST);
     const others = candidates.length === 0 ? [] : backupsAmong(backupIndex.usersOf(metadata));
+    const database = sought[0] && informer.get(databaseKeyOf(sought[0]));
+    const isArchiving = database?.status?.backup?.pitr === 'Running';
     const neighbours = others.filter((user) => folderOf(user) === folderOf(sought[0]));
     return {
       checked: expected.map(uidOf),
-      ...compare(expected, awaited, stored),
+      ...compareWithListing(expected, stored, { awaited, isArchiving }),
       unreported: unreportedBackups(candidates, neighbours, stored?.backups ?? []),
     };
   }
+}
+
+/** The earliest time of the next check. A changed spec, or a clock that was set back, ends the pause. */
+export function pauseEnd({ metadata, status }: StorageObject, now: Millis): Millis {
+  const checkedAt = timeOf(status?.lastChecked);
+  if (status?.observedGeneration !== metadata.generation || checkedAt > now) return now;
+  return checkedAt + Math.floor((status.backups ?? 0) / BACKUPS_PER_SECOND_OF_PAUSE) * SECOND;
 }
 
 const folderOf = (backup: BackupObject | undefined): string => backup?.status?.prefix ?? '';
@@ -407,30 +417,3 @@ const listingWarnings = (results: readonly FolderResult[]): readonly string[] =>
     const { length } = failed.flatMap(({ unchecked }) => unchecked);
     return failure && length > 0 ? `${length} of its backups cannot be checked, because ${failure}` : [];
   });
-
-function compare(
-  expected: readonly BackupObject[],
-  awaited: readonly string[],
-  folder?: StoredBackups,
-): Pick<Listing, 'missing' | 'findings'> {
-  const stored = new Map(folder?.backups.map((backup) => [backup.name, backup]));
-  const missing: string[] = [];
-  const findings: StorageFinding[] = [];
-  for (const object of expected) {
-    const { uid } = object.metadata;
-
-    const backup = stored.get(storedNameOf(object.status ?? {}) ?? '');
-    const range = backup && folder && listedRangeOf(folder, backup);
-    const afterDeletion = awaited.includes(uid);
-    const isLonger = compareEnds(range ?? {}, object.status ?? {}) > 0;
-    if (backup === undefined) missing.push(uid);
-    else if (backup.problem || range?.rangeEndReason || isLonger || afterDeletion)
-      findings.push({
-        uid,
-        ...range,
-        ...(backup.problem && { problem: backup.problem }),
-        ...(afterDeletion && { afterDeletion }),
-      });
-  }
-  return { missing, findings };
-}

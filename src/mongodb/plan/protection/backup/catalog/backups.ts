@@ -1,6 +1,5 @@
 /** The database's Backup objects, and the results of each schedule. */
 
-import { perObject } from '../../../../../base/memo.ts';
 import { waitingPeriod } from '../../../../../base/periods.ts';
 import { CLOCK_TOLERANCE, type Period } from '../../../../../base/uncertainTimes.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
@@ -13,7 +12,7 @@ import {
   type SnapshotMetadata,
   type SnapshotPart,
 } from '../../../../../protocol/snapshot.ts';
-import type { PlannerInput } from '../../../core/planner.ts';
+import { type PlannerInput, perInput } from '../../../core/planner.ts';
 import type { PlainCode, ProblemDraft } from '../../../core/problems.ts';
 import type { State } from '../../../core/types.ts';
 import { backupState, isContinuous, policyOf, withBackup } from '../state.ts';
@@ -164,7 +163,7 @@ function withLateSuccess(
 }
 
 /** Oldest first, with the results and storage checks that the objects do not show yet. */
-export const backupsOf = perObject((input: PlannerInput): readonly BackupRequest[] =>
+export const backupsOf = perInput((input): readonly BackupRequest[] =>
   withSuspects(
     input,
     (input.observed.backup?.backups ?? []).map((backup) => {
@@ -189,7 +188,7 @@ export const isEarlier = ({ state }: PlannerInput, { status }: BackupRequest): b
   (status.prefix ?? state.backupPrefix) !== state.backupPrefix;
 
 /** Successful backups whose files exist, oldest data first. */
-export const allStoredBackups = perObject((input: PlannerInput): readonly BackupRequest[] =>
+export const allStoredBackups = perInput((input): readonly BackupRequest[] =>
   backupsOf(input)
     .filter(({ status, deleting }) => status.state === 'Succeeded' && !deleting)
     .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo)),

@@ -8,7 +8,7 @@ import { clockSkewText } from '../../../../../model/kinds/clockSkew.ts';
 import { endFields, knownEnd } from '../../../../../model/kinds/rangeEnd.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { memberWithOtherIcu } from '../../../core/collation.ts';
-import type { PlannerInput } from '../../../core/planner.ts';
+import { type PlannerInput, perInput } from '../../../core/planner.ts';
 import { destinationsOf } from '../destinations.ts';
 import type { ListedRanges } from '../method.ts';
 import { oplogMethodOf } from '../methods.ts';
@@ -48,9 +48,7 @@ function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd 
   return oplogMethodOf(status).rangeEnd(input, backup, listed);
 }
 
-const rangeEnds = perObject((input: PlannerInput) =>
-  perObject((backup: BackupRequest) => findRangeEnd(input, backup)),
-);
+const rangeEnds = perInput((input) => perObject((backup: BackupRequest) => findRangeEnd(input, backup)));
 
 export const rangeEndOf = (input: PlannerInput, backup: BackupRequest): RangeEnd => rangeEnds(input)(backup);
 

@@ -1,7 +1,7 @@
 /** Which backups and how much oplog are no longer kept. */
 
 import { DAY, type Millis } from '../../../../../base/units.ts';
-import type { PlannerInput } from '../../../core/planner.ts';
+import { type PlannerInput, perInput } from '../../../core/planner.ts';
 import { isAutomatic, millisOf } from '../desired.ts';
 import { destinationsOf } from '../destinations.ts';
 import type { BackupRequest } from '../types.ts';
@@ -57,17 +57,19 @@ export function overdueForProofs(input: PlannerInput): BackupRequest | undefined
 }
 
 /** A backup replaces an older one only after a storage check has found its files. */
-export const safeguardsOf = (input: PlannerInput): Safeguards => ({
-  confirmed: goodBackups(input).filter((backup) => wasChecked(input, backup)),
-  held: [
-    ...pitrBases(input),
-    ...seedSources(input),
-    heldForProofs(input),
-    ...backupsOf(input).filter(
-      (backup) => backup.neededBy !== null || (input.state.earlierData && isEarlier(input, backup)),
-    ),
-  ],
-});
+export const safeguardsOf = perInput(
+  (input): Safeguards => ({
+    confirmed: goodBackups(input).filter((backup) => wasChecked(input, backup)),
+    held: [
+      ...pitrBases(input),
+      ...seedSources(input),
+      heldForProofs(input),
+      ...backupsOf(input).filter(
+        (backup) => backup.neededBy !== null || (input.state.earlierData && isEarlier(input, backup)),
+      ),
+    ],
+  }),
+);
 
 export const expiredBackups = (input: PlannerInput): readonly BackupRequest[] =>
   destinationsOf(input).flatMap((each) => expiredOn(each, safeguardsOf(each)));
