@@ -118,6 +118,10 @@ test('A11.8 a deleted cluster is cloned to a point in time, into more shards wit
     query: { keepBackups: 'true' },
   });
   await stack.untilGone('orders');
+  await stack.until(
+    async () => !/^whole-safety/m.test(await stack.run('get', 'backups')),
+    'the deletion of the safety backup that the undo has used',
+  );
   const files = await s3.keys('default/');
   const copy = await clone(stack, 'copy', {
     ...SHARDED,
