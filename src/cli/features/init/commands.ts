@@ -1,7 +1,7 @@
 /** `belay init`. It writes files, and changes nothing in the installation. */
 
-import { existsSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { parse } from 'yaml';
 import { commandLine } from '../../../base/commandLine.ts';
 import { ignoring, permanent, usage } from '../../../base/error.ts';
@@ -138,6 +138,7 @@ export const writeSecrets = (file: string, documents: readonly string[], fix?: s
 
 function write(file: string, text: string, mode: number, fix = 'choose another directory with --dir'): void {
   try {
+    mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text, { flag: 'wx', mode });
   } catch (error) {
     throw permanent('FileNotWritable', `cannot write ${file}: ${(error as NodeJS.ErrnoException).code}`, fix);
