@@ -97,6 +97,16 @@ test('a restore turns to the copy when it finds damage, unless --storage forbids
   const flags = ['restore', 'create', 'shop', '--backup', backup, '--time', time, '--yes'];
   expect(await stack.belay([...flags, '--storage', 'main', '--name', 'pinned'])).toMatchObject({ code: 1 });
   expect(await untilRestore(stack, 'pinned')).toMatchObject({ state: 'Failed', storage: 'main' });
+  await insert(db, 'shop.marks', [-1]);
+  await stack.run(...flags, '--collection', 'shop.marks', '--replace', '--name', 'collection');
+  expect(await untilRestore(stack, 'collection')).toMatchObject({
+    state: 'Succeeded',
+    storage: 'offsite',
+    skipped: [{ backup, storage: 'main', cause: {} }],
+  });
+  expect((await contents(db))['shop.marks']).toEqual(range(marks));
+  await stack.run('restore', 'undo', 'collection', '--yes');
+  expect((await contents(db))['shop.marks']).toContain(-1);
   await stack.run(...flags, '--name', 'damaged');
   expect(await untilRestore(stack, 'damaged')).toMatchObject({
     state: 'Succeeded',
@@ -120,7 +130,15 @@ test('while the main storage is down, the copy takes writes, snapshots and state
     err: expect.stringContaining('the last state backup to main failed'),
   });
   expect(globSync(`${stack.dir}/offsite/_control-plane/*`)).toHaveLength(1);
-  await stack.run('restore', 'create', 'shop', '--time', time, '--yes');
+  await db.withClient((client) => client.db('shop').dropCollection('marks'), 'databaseAdmin');
+  await untilRestorable(await nextSecond(), 'offsite');
+  const found = JSON.parse(await stack.run('restore', 'find', 'shop', '--since', time, '-o', 'json'));
+  expect(found.items).toMatchObject([
+    { namespace: 'shop.marks', backup: expect.stringContaining('offsite') },
+  ]);
+  const whole = JSON.parse(await stack.run('restore', 'find', 'shop', '-o', 'json'));
+  expect(whole.warnings).toContainEqual(expect.stringContaining('BackupStorage main is not searched'));
+  await stack.run('restore', 'create', 'shop', '--time', time, '--previous-data', 'backup', '--yes');
   await expectRestored();
   await backups.untilSummary(({ pitr }) => pitr === 'Running');
   await mark('offsite');

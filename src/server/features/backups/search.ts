@@ -2,14 +2,15 @@
 
 import type { DestructiveWrites } from '../../../api/oplogSearch.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { malformed, notFound, refused } from '../../../base/error.ts';
+import { asBelayError, malformed, notFound, refused } from '../../../base/error.ts';
 import { parsePosition } from '../../../base/oplogPosition.ts';
 import { periodAround, type Period as UncertainPeriod } from '../../../base/uncertainTimes.ts';
 import { formatMoment, HOUR, type Millis, SECOND } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
+import { readProblemOf } from '../../../model/kinds/storageTypes.ts';
 import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
-import { storageNamesOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
+import { storageKeyOf, storageNamesOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
 import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import {
@@ -68,15 +69,27 @@ async function searchRange(
   return succeeded(await storages.run(command, able.length > 0 ? able : preferred)).search!;
 }
 
-/** Stops at the first range that is not finished. The results are oldest first, and `unread` is the length of the rest. */
+interface Progress {
+  /** Oldest first. */
+  readonly results: readonly { readonly range: Range; readonly result: SearchResult }[];
+  /** The length of the oplog that is still to be read. */
+  readonly unread: Millis;
+  /** The ranges whose storage does not work, with the reason. */
+  readonly skipped: ReadonlyMap<Range, string>;
+}
+
+const storageOf = ({ snapshots }: Range): ObjectKey<'BackupStorage'> => storageKeyOf(snapshots[0].object);
+
+/** Stops at the first range that is not finished. Skips a failing storage if another has a part of the searched period. */
 async function searchNewestFirst(
   deps: ApiDeps,
   database: StoredObject<'MongoDB'> | null,
   ranges: readonly Range[],
   query: Filter & Period,
   deadline: Millis,
-): Promise<{ readonly results: readonly { range: Range; result: SearchResult }[]; readonly unread: Millis }> {
+): Promise<Progress> {
   const results: { range: Range; result: SearchResult }[] = [];
+  const skipped = new Map<Range, string>();
   let unread = 0;
   for (const range of ranges.toReversed()) {
     const [since, until] = [Math.max(query.since, range.from), Math.min(query.until, range.to)];
@@ -85,11 +98,29 @@ async function searchNewestFirst(
       unread += until + SECOND - since;
       continue;
     }
-    const result = await searchRange(deps, database, range, { ...query, since, until });
-    results.unshift({ range, result });
-    if (!result.done) unread += Math.max(SECOND, until + SECOND - result.reached);
+    const hasCopy = ranges.some(
+      (other) =>
+        storageOf(other).name !== storageOf(range).name &&
+        !skipped.has(other) &&
+        other.from <= query.until &&
+        query.since <= other.to,
+    );
+    try {
+      // A storage that hangs would use up the request's time.
+      const problem = hasCopy && readProblemOf(await deps.store.get(storageOf(range)));
+      if (problem) throw refused(problem);
+      const result = await searchRange(deps, database, range, { ...query, since, until });
+      results.unshift({ range, result });
+      if (!result.done) unread += Math.max(SECOND, until + SECOND - result.reached);
+    } catch (failure) {
+      if (!hasCopy) throw failure;
+      skipped.set(
+        range,
+        `BackupStorage ${storageOf(range).name} is not searched: ${asBelayError(failure).message}`,
+      );
+    }
   }
-  return { results, unread };
+  return { results, unread, skipped };
 }
 
 function foundIn(
@@ -173,8 +204,7 @@ export async function findDestructiveWrites(
   // The timestamps of an uncertain period can be anywhere in it.
   const since = Math.min(period.since, uncertain[0]?.from ?? period.since);
   const until = Math.max(period.until, (uncertain.at(-1)?.to ?? 0) - SECOND);
-  const warnings = [...gapWarnings(ranges, since, until), ...uncertain.map(uncertainPeriodWarning)];
-  const { results, unread } = await searchNewestFirst(
+  const { results, unread, skipped } = await searchNewestFirst(
     deps,
     database,
     ranges,
@@ -182,6 +212,12 @@ export async function findDestructiveWrites(
     { ...filter, limit: MAX_FOUND_WRITES, since, until },
     deadline,
   );
+  const searched = ranges.filter((range) => !skipped.has(range));
+  const warnings = [
+    ...new Set(skipped.values()),
+    ...gapWarnings(searched, since, until),
+    ...uncertain.map(uncertainPeriodWarning),
+  ];
   const found = results.flatMap(({ range, result }) => foundIn(range, result, name, uncertain));
   const hasEarlierOplog = since > savedPeriod(ranges).since;
   const rows = reportRows(withoutDuplicates(found), filter.limit, {

@@ -3,7 +3,7 @@ import { keyOf } from '../../../../engine/informer.ts';
 import { namedSource } from '../../../../model/kinds/dataSource.ts';
 import { parseDirectory } from '../../../../protocol/backupDirectory.ts';
 import type { StepOf } from '../../../plan/core/decisions.ts';
-import { safetySource, safetyType } from '../../../plan/protection/restore/kept.ts';
+import { safetySource, safetySpec } from '../../../plan/protection/restore/kept.ts';
 import { cloneRestoreName } from '../../../plan/protection/restore/source.ts';
 import { safetyBackupOf } from '../../../plan/protection/restore/state.ts';
 import type { ActiveRestore, OwnDataStep, RestoreStep } from '../../../plan/protection/restore/types.ts';
@@ -30,7 +30,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep | OwnDataStep> = {
   beginRestore,
   freezeWrites: setWriteBlock(true),
   takeSafetyBackup: stage((work, _, restore) =>
-    createBackup(work, safetyBackupOf(restore), { type: safetyType(work, restore) }),
+    createBackup(work, safetyBackupOf(restore), safetySpec(inputOf(work), restore)),
   ),
   verifySafetyBackup: stage(verifySafetyBackup),
   unblockWrites: setWriteBlock(false),

@@ -115,7 +115,7 @@ function choicesOf(
   const choiceOf = (backup: BackupObject, target: Spec): SourceChoice => {
     const storage = informer.get(storageKeyOf(backup));
     const { source, time, increment, sourceStorage } = restoreRequest(metadata, target, backup, storage);
-    const problem = source && 'unavailable' in source ? source.unavailable : readProblemOf(storage);
+    const problem = readProblemOf(storage);
     return {
       backup: backup.metadata.name,
       storage: storageKeyOf(backup).name,

@@ -381,3 +381,60 @@ test('a replacement needs a current agent on every member', () => {
   f.facts([2], { features: ['recoveryJobs', 'severalCollections'] });
   expect(collectionProblems(f.scene(), f.request)).toMatchObject([{ field: 'replace' }]);
 });
+
+/** A request for a time that both storages reach, unless the main one's range ends earlier. */
+function twoStorages({ problem = '', restorableUntil = 20_000 } = {}): Partial<CollectionRequest> {
+  const choiceOf = (storage: string, change = {}) => {
+    const snapshot = { id: 'abc', filesBytes: GIB };
+    const source = { ...LOGICAL, snapshot, name: `on-${storage}`, storage, ...change };
+    return { backup: source.name, storage, fields: { source, time: 15_000 } };
+  };
+  const main = { ...choiceOf('main', { restorableUntil }), ...(problem && { problem }) };
+  return { ...main.fields, choices: [main, choiceOf('offsite')] };
+}
+
+const DAMAGED = { fault: 'source', cause: { code: 'BackupUnusable' } } as const;
+
+test('a job that finds damage is removed and runs on the other storage, and fails if that is damaged too', () => {
+  const f = new Fixture(twoStorages());
+  expect([f.next(), f.status.storage]).toEqual([['restoreCollection 1'], 'main']);
+  f.report(1, DAMAGED);
+  expect(f.next()).toEqual(['removeCollectionJob 1']);
+  f.facts([1], { recoveries: [] });
+  expect([f.next(), f.status.storage]).toEqual([['restoreCollection 1'], 'offsite']);
+  f.report(1, DAMAGED);
+  expect(f.status).toMatchObject({
+    state: 'Failed',
+    storage: 'offsite',
+    skipped: [{ storage: 'main', cause: DAMAGED.cause }],
+  });
+});
+
+test('a failure that is not damage is not repeated on the other storage', () => {
+  const f = new Fixture(twoStorages());
+  f.next();
+  f.report(1, { fault: 'source', cause: { code: 'Unknown' } });
+  expect(f.status).toMatchObject({ state: 'Failed', storage: 'main' });
+});
+
+test('a backup whose range has ended before the time is passed over', () => {
+  const f = new Fixture(twoStorages({ restorableUntil: 12_000 }));
+  f.next();
+  expect(f.status).toMatchObject({
+    storage: 'offsite',
+    skipped: [{ message: expect.stringContaining('outside the range') }],
+  });
+});
+
+test.for([
+  [{ state: 'succeeded' }, 'main'],
+  [{ fault: 'transient' }, 'offsite'],
+] as const)('if the check of its storage fails, a job that reports %j reads %s', ([report, storage]) => {
+  const f = new Fixture(twoStorages());
+  f.next();
+  f.observed = { ...f.observed, collectionRestores: [{ ...f.request, ...twoStorages({ problem: 'down' }) }] };
+  f.report(1, report);
+  f.now += MINUTE;
+  f.next();
+  expect(f.status.storage).toBe(storage);
+});

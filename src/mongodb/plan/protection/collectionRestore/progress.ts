@@ -28,6 +28,7 @@ import {
   requestIdOf,
   sourceOf,
 } from './checks.ts';
+import { hasFoundDamage, withNextStorage } from './fallback.ts';
 import { omissionNotes } from './omissions.ts';
 import { replacedBy, requestsOf, withExpired, withResult } from './replaced.ts';
 import { downloadedNotes, fallbackNotes } from './space.ts';
@@ -88,9 +89,14 @@ function success({ state }: PlannerInput, request: CollectionRequest, report: Re
 function reassign(
   input: PlannerInput,
   request: CollectionRequest,
-  { uid, startedAt, failures, swapping, waitingSince = input.now }: ActiveCollectionRestore,
+  { sentAt: _, waitingSince = input.now, ...active }: ActiveCollectionRestore,
 ): ActiveCollectionRestore | Outcome {
-  const base = { uid, startedAt, failures, attempts: 0, ...(swapping && { swapping }) };
+  const { uid, failures } = active;
+  const base = { ...active, attempts: 0 };
+  const waiting = input.now - waitingSince < WAIT_LIMIT && { ...base, member: null, waitingSince };
+  const awaitsRemoval = input.all.some((view) => hasFoundDamage(reportOf(view, uid)));
+  if (awaitsRemoval)
+    return waiting || failed('the job that found damage could not be removed from its agent');
   const next = chooseMember(input, request, Object.keys(failures));
   if (next !== undefined) return { ...base, member: next.member.name };
   const reasons = [...Map.groupBy(Object.keys(failures), (name) => failures[name])].map(
@@ -98,9 +104,7 @@ function reassign(
   );
   // After a failure, the user learns the cause instead of waiting for members that are down.
   if (reasons.length > 0) return failed(reasons.join('; '));
-  return input.now - waitingSince < WAIT_LIMIT
-    ? { ...base, member: null, waitingSince }
-    : failed(`for ${formatDuration(WAIT_LIMIT)}, ${NO_MEMBER}`);
+  return waiting || failed(`for ${formatDuration(WAIT_LIMIT)}, ${NO_MEMBER}`);
 }
 
 function follow(
@@ -132,6 +136,8 @@ function follow(
     return job.overdue ? reassign(input, request, active) : { ...active, waitingSince: job.since };
   const report = reportOf(view, active.uid);
   const withFallbacks = (reason: string): string => [reason, ...fallbackNotes(report)].join('; ');
+  const turned = withNextStorage(input, running, report);
+  if (turned !== null) return turned;
   if (job.kind === 'failed' && job.fault !== 'member')
     return {
       ...withOmissions(input, request, report?.omissions, failed(withFallbacks(job.reason), report?.cause)),
@@ -222,8 +228,11 @@ function stepsOf(input: PlannerInput): readonly CollectionRestoreStep[] {
   const active = state.collectionRestore?.active;
   const request = requestsOf(input).find(({ uid }) => uid === active?.uid);
   // Removing a failed job gives its committed copies their names, which the next member would then find taken.
-  const mayBeResumed = ({ requestId, state }: RecoveryReport): boolean =>
-    state === 'failed' && active !== undefined && requestId === requestIdOf(active.uid);
+  const mayBeResumed = (job: RecoveryReport): boolean =>
+    job.state === 'failed' &&
+    !hasFoundDamage(job) &&
+    active !== undefined &&
+    job.requestId === requestIdOf(active.uid);
   return all.flatMap((view): readonly CollectionRestoreStep[] => {
     const { name: member } = view.member;
     const stale = view.facts?.recoveries?.find(
@@ -243,10 +252,11 @@ export const COLLECTION_RESTORE_STEPS: StepTable<CollectionRestoreStep> = {
     ...MEMBER_JOB,
     guard: ({ member, request }, { state }) =>
       isWanted(state, member, requestIdOf(request.uid)) ? null : refuse('Stale', 'the restore has moved on'),
-    onIntent: (state, _, { now }) => {
+    onIntent: (state, { request }, { now }) => {
       const { active, ended = [] } = state.collectionRestore ?? {};
       if (active === undefined) return state;
-      return { ...state, collectionRestore: { ended, active: withAttempt(active, now) } };
+      const sent = { ...active, ...(request.skipped && { source: sourceStatusOf(request) }) };
+      return { ...state, collectionRestore: { ended, active: withAttempt(sent, now) } };
     },
   },
   removeCollectionJob: removalStep(isWanted),

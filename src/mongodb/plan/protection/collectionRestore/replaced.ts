@@ -5,8 +5,8 @@ import type { Restore } from '../../../../model/kinds/restore.ts';
 import { copiesCollections, OLD_NAMES } from '../../../../model/kinds/restoreNames.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
-import { withChosenSource } from '../restore/fallback.ts';
 import type { RestoreRequest } from '../restore/types.ts';
+import { withJobSource } from './fallback.ts';
 import type { CollectionRequest, EndedCollectionRestore, ReplacedCollections } from './types.ts';
 
 const DROP_RETRY = HOUR;
@@ -52,10 +52,10 @@ const dropRequest = ({ uid, name, namespaces, dropAt }: ReplacedCollections): Co
 });
 
 /** The users' requests, followed by the drops that are due. */
-export const requestsOf = ({ state, observed, now }: PlannerInput): readonly CollectionRequest[] => [
-  ...(observed.collectionRestores ?? []).map((request) => withChosenSource(state, request)),
-  ...(state.replacedCollections ?? [])
-    .filter(({ dropAt }) => dropAt !== undefined && dropAt <= now)
+export const requestsOf = (input: PlannerInput): readonly CollectionRequest[] => [
+  ...(input.observed.collectionRestores ?? []).map((request) => withJobSource(input, request)),
+  ...(input.state.replacedCollections ?? [])
+    .filter(({ dropAt }) => dropAt !== undefined && dropAt <= input.now)
     .map(dropRequest),
 ];
 

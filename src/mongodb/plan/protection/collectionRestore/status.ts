@@ -47,10 +47,14 @@ export function collectionStatus(
   const working = report?.state === 'failed' ? `${message}; trying again` : progressText(report);
   const doing = view?.facts === null ? 'waiting for its agent' : working;
   const copyStage = stage === 'copy' || stage === 'indexes' ? COPYING : PREPARING;
+  const unassigned = active.damaged ? 'turning to another storage' : NO_MEMBER;
   const job =
-    view === undefined ? NO_MEMBER : [`${view.member.name}: ${doing}`, ...fallbackNotes(report)].join('; ');
+    view === undefined ? unassigned : [`${view.member.name}: ${doing}`, ...fallbackNotes(report)].join('; ');
   return {
-    ...statusOf('Running', hasPrimaries(input) ? job : `waiting: ${NO_PRIMARY}`, active),
+    ...statusOf('Running', hasPrimaries(input) ? job : `waiting: ${NO_PRIMARY}`, {
+      ...active,
+      ...active.source,
+    }),
     stage: active.swapping || request.replaced ? SWAPPING : copyStage,
     ...(totalBytes > 0 && { progress: { doneBytes, totalBytes } }),
   };

@@ -2,7 +2,7 @@
 
 import type { Millis } from '../../../../base/units.ts';
 import type { JobQueue, JobRecord } from '../../core/jobRecord.ts';
-import type { EndedRestore, RestoreRequest } from '../restore/types.ts';
+import type { EndedRestore, RestoreRequest, SkippedSource, SourceStatus } from '../restore/types.ts';
 
 export interface CollectionRequest extends RestoreRequest {
   /** The new name, or the pattern of the new names. `namespaces` holds the old ones. */
@@ -34,6 +34,10 @@ export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> 
   readonly waitingSince?: Millis;
   /** The job has begun to swap the collections. */
   readonly swapping?: true;
+  /** The source with which the job was last sent, if several storages have the data. */
+  readonly source?: SourceStatus;
+  /** The sources in which a job has found damage. */
+  readonly damaged?: readonly SkippedSource[];
   /** By member, why it could not run the job. */
   readonly failures: Readonly<Record<string, string>>;
 }

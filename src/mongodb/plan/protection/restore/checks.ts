@@ -17,23 +17,28 @@ import type { RestoreProblem, RestoreRequest, RestoreSource } from './types.ts';
 
 type Request = Pick<RestoreRequest, 'source' | 'time' | 'increment' | 'namespaces' | 'skipChecks'>;
 
+/** Why the backup cannot restore the requested data, whatever the database. */
+export function sourceProblem(request: Request): string | null {
+  const { source, time, increment, skipChecks } = request;
+  if (source === null) return null;
+  if ('unavailable' in source) return source.unavailable;
+  if (increment !== undefined) return positionProblem(source, request);
+  if (time === null || skipChecks) return null;
+  return (
+    restoreMethodOf(source).replayProblem?.(source) ?? clockProblem(source, time) ?? timeProblem(source, time)
+  );
+}
+
 /** Checked at admission, and again until the restore begins. */
 export function restoreProblems(request: Request, desired: Desired, state: State): readonly RestoreProblem[] {
-  const { source, time, increment } = request;
+  const { source, increment } = request;
   if (source === null) return [];
   if ('unavailable' in source) return [{ field: 'backup', message: source.unavailable }];
   const method = restoreMethodOf(source);
   const found = [
     ['backup', topologyProblem(source, desired) ?? layoutProblem(source, desired)],
     ['backup', method.versionProblem(source, desired, state)],
-    increment === undefined
-      ? ([
-          'pointInTime',
-          time === null || request.skipChecks
-            ? null
-            : (method.replayProblem?.(source) ?? clockProblem(source, time) ?? timeProblem(source, time)),
-        ] as const)
-      : (['oplogPosition', positionProblem(source, request)] as const),
+    [increment === undefined ? 'pointInTime' : 'oplogPosition', sourceProblem(request)],
     [
       'namespaces',
       request.namespaces.length === 0 ? null : method.selectionProblem(request, source, desired),

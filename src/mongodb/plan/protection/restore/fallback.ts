@@ -1,35 +1,54 @@
 /** Chooses the storage that a restore reads, if several have the same data. */
 import { UNRELATED } from '../../../../protocol/restoreCause.ts';
 import type { State } from '../../core/types.ts';
+import { sourceProblem } from './checks.ts';
 import { measuredReplay, preparationFailure, preparationOf } from './snapshots/preparation.ts';
-import type { Preparation, RestoreRequest, SkippedSource } from './types.ts';
+import type { RestoreRequest, SkippedSource, SourceChoice, SourceStatus } from './types.ts';
 
-/** The sources that the members could not read. A lack of disk space is no fault of a source. */
-function failedSources(preparation: Preparation | undefined): readonly SkippedSource[] {
-  const { source, skipped = [] } = preparation?.request ?? {};
-  const earlier = skipped.filter(({ cause }) => cause !== undefined);
-  const failure = preparation && measuredReplay(preparation) === 0 && preparationFailure(preparation);
-  if (!failure || !source) return earlier;
-  const { message, cause = UNRELATED } = failure;
-  return [...earlier, { backup: source.name, storage: source.storage, message, cause }];
+/** The source that the members were last told to read. */
+interface SourceInUse extends SourceStatus {
+  /** The sources that they could not read. */
+  readonly failed: readonly SkippedSource[];
+  /** They continue with it, even if it now has a problem. */
+  readonly isKept: boolean;
 }
 
 /**
- * The first source that has not failed and whose storage passes its check. A preparation keeps its source until that fails, or
- * until its storage does and the data is not ready yet. After the last failure the request stays as it is, and is rejected.
+ * The first source that has not failed, that reaches the requested time, and whose storage passes its check. The source in use
+ * comes first. After the last failure the request stays as it is, and is rejected.
  */
-export function withChosenSource<Request extends RestoreRequest>(state: State, original: Request): Request {
+export function withChosenSource<Request extends RestoreRequest>(
+  original: Request,
+  inUse: SourceInUse,
+): Request {
   if (original.choices === undefined) return original;
   const { choices, ...request } = original;
-  const preparation = preparationOf(state, request.uid);
-  const failed = failedSources(preparation);
-  const untried = choices.filter(({ storage }) => failed.every((each) => each.storage !== storage));
-  const current = choices.find(({ backup }) => backup === preparation?.request.source?.name);
-  const stays = current && untried.includes(current) && (preparation?.readyAt || !current.problem);
-  const chosen = stays ? current : (untried.find(({ problem }) => !problem) ?? untried[0] ?? current);
-  const passedOver = untried.flatMap(({ backup, storage, problem }) =>
-    problem && backup !== chosen?.backup ? { backup, storage, message: problem } : [],
-  );
-  const skipped = chosen === current ? (preparation?.request.skipped ?? []) : [...failed, ...passedOver];
+  const refusalOf = ({ fields }: SourceChoice): string | null => sourceProblem({ ...original, ...fields });
+  const problemOf = (choice: SourceChoice): string | undefined => refusalOf(choice) ?? choice.problem;
+  const untried = choices.filter(({ storage }) => inUse.failed.every((each) => each.storage !== storage));
+  const current = choices.find(({ backup }) => backup === inUse.backup);
+  const stays = current && untried.includes(current) && (inUse.isKept || !problemOf(current));
+  const best = untried.find((each) => !problemOf(each)) ?? untried.find((each) => !refusalOf(each));
+  const chosen = stays ? current : (best ?? current ?? untried[0]);
+  const passedOver = untried.flatMap((each) => {
+    const message = each === chosen ? undefined : problemOf(each);
+    return message ? { backup: each.backup, storage: each.storage, message } : [];
+  });
+  const skipped = chosen === current ? (inUse.skipped ?? []) : [...inUse.failed, ...passedOver];
   return { ...request, ...chosen?.fields, skipped } as unknown as Request;
+}
+
+/** The source of a full restore's preparation. Once its data is ready, the storage is no longer needed. */
+export function preparedSource(state: State, request: RestoreRequest): SourceInUse {
+  const preparation = preparationOf(state, request.uid);
+  const { source, skipped = [] } = preparation?.request ?? {};
+  if (!preparation || !source) return { failed: [], isKept: false };
+  const { name: backup, storage } = source;
+  const failed = skipped.filter(({ cause }) => cause !== undefined);
+  // A lack of disk space is no fault of a source.
+  const failure = measuredReplay(preparation) === 0 && preparationFailure(preparation);
+  if (failure) failed.push({ backup, storage, message: failure.message, cause: failure.cause ?? UNRELATED });
+  const fields = request.choices?.find((choice) => choice.backup === backup)?.fields;
+  const isKept = Boolean(preparation.readyAt) && sourceProblem({ ...request, ...fields }) === null;
+  return { backup, skipped, failed, isKept };
 }

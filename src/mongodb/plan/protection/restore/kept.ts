@@ -6,7 +6,9 @@ import { hasIntactMembers, lacksVolume } from '../../core/damage.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
+import { failingLocations, mainLocation } from '../backup/archive/archive.ts';
 import { backupsOf } from '../backup/catalog/backups.ts';
+import { destinationsOf } from '../backup/destinations.ts';
 import { isContinuous } from '../backup/state.ts';
 import { awaitsResume, hasPrimaries, isUnreachable, keptMember } from './members.ts';
 import { preparedDirectory } from './snapshots/preparation.ts';
@@ -19,6 +21,17 @@ export const safetyType = (
   input: Pick<PlannerInput, 'desired'>,
   { source }: Pick<ActiveRestore, 'source'>,
 ): 'snapshot' | 'logical' => (isContinuous(input) && source?.snapshot !== undefined ? 'snapshot' : 'logical');
+
+/** While the main storage fails, a copy takes the snapshot. The database's writes are blocked until it is done. */
+export function safetySpec(
+  input: PlannerInput,
+  restore: Pick<ActiveRestore, 'source'>,
+): { readonly type: ReturnType<typeof safetyType>; readonly storage?: string } {
+  const type = safetyType(input, restore);
+  const failing = failingLocations(input);
+  const working = destinationsOf(input).find((each) => !failing.includes(mainLocation(each)));
+  return type === 'snapshot' && working?.copy ? { type, storage: working.copy } : { type };
+}
 
 export const safetySource = (input: PlannerInput, name: string): ReturnType<typeof sourceOf> =>
   sourceOf(

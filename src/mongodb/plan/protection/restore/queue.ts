@@ -18,7 +18,7 @@ import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { endBackup } from '../backup/jobs.ts';
 import { withBackup } from '../backup/state.ts';
 import { acceptRestore } from './accept.ts';
-import { withChosenSource } from './fallback.ts';
+import { preparedSource, withChosenSource } from './fallback.ts';
 import { hasPrimaries, isUnreachable } from './members.ts';
 import { withEnded, withHold } from './outcome.ts';
 import { membersWithRoom } from './snapshots/method.ts';
@@ -51,7 +51,7 @@ export const queuedRestores = ({
     .filter(
       ({ uid }) => uid !== state.restore?.active?.uid && !state.restore?.ended?.some((e) => e.uid === uid),
     )
-    .map((request) => withChosenSource(state, request));
+    .map((request) => withChosenSource(request, preparedSource(state, request)));
 
 /** Starts the preparation for the first restore in the queue, follows it, and ends one that is no longer needed. */
 export function trackPreparation(input: PlannerInput): State {

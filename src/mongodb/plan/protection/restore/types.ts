@@ -60,7 +60,7 @@ export interface RestoreSource extends StoredName {
 export interface SourceChoice {
   readonly backup: string;
   readonly storage: string;
-  /** Why it is unlikely to work. */
+  /** Why its storage is unlikely to work. */
   readonly problem?: string;
   readonly fields: Pick<RestoreRequest, 'source' | 'time' | 'increment' | 'sourceStorage'>;
 }

@@ -43,6 +43,14 @@ export function sourceKeyOf({ kind, metadata, spec }: Reader): ObjectKey<'Backup
     : { kind: 'Backup', namespace: dataSource.namespace ?? metadata.namespace, name: dataSource.backup };
 }
 
+/** That Backup, and the one on another storage that an unfinished Restore has turned to. */
+function sourceKeysOf(reader: Reader): readonly ObjectKey<'Backup'>[] {
+  const named = sourceKeyOf(reader);
+  if (named === null) return [];
+  const inUse = reader.kind === 'Restore' && !reader.status?.finishedAt && reader.status?.backup;
+  return inUse ? [named, { ...named, name: inUse }] : [named];
+}
+
 /** A database does not inherit the backups of an earlier one with its name. */
 export const isBackupOf = (backup: BackupObject, { metadata }: StoredObject): boolean =>
   pathOf(databaseKeyOf(backup)) === pathOf(metadata) &&
@@ -63,10 +71,9 @@ export function dependentOf(
   find: (key: ObjectKey<'MongoDB'>) => StoredObject<'MongoDB'> | null,
 ): Reader | undefined {
   const own = readers.filter((reader) => {
-    const source = sourceKeyOf(reader);
     const safety =
       reader.kind === 'Restore' ? { ...reader.metadata, name: reader.status?.safetyBackup ?? '' } : null;
-    return [source, safety].some((key) => key !== null && pathOf(key) === pathOf(backup));
+    return [...sourceKeysOf(reader), safety].some((key) => key !== null && pathOf(key) === pathOf(backup));
   });
   const wasRestored = ({ metadata }: StoredObject): boolean =>
     own.some(
@@ -158,12 +165,11 @@ function groupsOf(object: StoredObject): readonly string[] {
   }
   if (isKind(object, 'Rehearsal')) return [`Rehearsal/${pathOf(databaseKeyOf(object))}`];
   if (!isKind(object, 'MongoDB') && !isKind(object, 'Restore')) return [];
-  const source = sourceKeyOf(object);
   return [
     ...(object.kind === 'Restore'
       ? [`Restore/${pathOf(databaseKeyOf(object))}`]
       : storageNamesOf(object).map(storage)),
-    ...(source === null ? [] : [`source/${pathOf(source)}`]),
+    ...sourceKeysOf(object).map((source) => `source/${pathOf(source)}`),
   ];
 }
 
