@@ -26,21 +26,30 @@ const USER = {
   roles: [{ name: 'root', db: 'admin' }],
 };
 
-async function install(directory: string, password?: string): Promise<Stack> {
+async function install(directory: string, password?: string, copy?: string): Promise<Stack> {
   const stack = await Stack.start({ env: await resticEnvironment() });
   onTestFinished(() => stack.stop());
   await applyPassword(stack, password);
   await stack.apply(
     documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: directory, ...ENCRYPTION }),
   );
-  await stack.apply(documentOf('MongoDB', 'shop', SPEC));
+  if (copy)
+    await stack.apply(documentOf('BackupStorage', 'copy', { type: 'Filesystem', path: copy, ...ENCRYPTION }));
+  const copies = copy && windowPolicy('disk', { copies: [{ storage: 'copy' }] });
+  await stack.apply(documentOf('MongoDB', 'shop', { ...SPEC, ...copies }));
   await stack.apply(documentOf('MongoDBUser', 'app', USER));
   return stack;
 }
 
-async function untilRestorable(stack: Stack): Promise<void> {
+async function untilRestorable(stack: Stack, destination?: string): Promise<void> {
   const time = Date.now();
-  const ranges = async () => (await stack.status('shop')).backup?.restorable ?? [];
+  const ranges = async () => {
+    const { backup } = await stack.status('shop');
+    const summary = destination
+      ? backup?.destinations?.find(({ storage }) => storage === destination)
+      : backup;
+    return summary?.restorable ?? [];
+  };
   await stack.until(
     async () => (await ranges()).some(({ to }) => Date.parse(to) > time),
     'a restorable range',
@@ -76,4 +85,21 @@ test('a running application continues with its data, its password and its CA', {
     .toMatchObject({ acknowledged: true });
   expect(await orders.distinct('item')).toEqual(['chalk', 'rope']);
   await untilRestorable(stack);
+});
+
+test('if the main storage has been replaced by an empty one, the data returns from the copy', async () => {
+  const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-own-data-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const lost = await install(`${directory}/lost`, undefined, `${directory}/copy`);
+  await lost.run('wait', 'mongodbusers', 'app', '--for', 'Ready', '--timeout', '5m');
+  const client = await lost.connect('shop', 'app');
+  onTestFinished(() => client.close());
+  const orders = client.db('shop').collection('orders');
+  await orders.insertOne({ item: 'rope' });
+  await untilRestorable(lost, 'copy');
+  await lost.stop();
+
+  const stack = await install(`${directory}/new`, undefined, `${directory}/copy`);
+  await expect.poll(() => orders.distinct('item'), { timeout: 300_000 }).toEqual(['rope']);
+  await untilRestorable(stack, 'disk');
 });
