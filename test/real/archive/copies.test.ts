@@ -89,8 +89,11 @@ test('the production check warns that the keys can destroy both, and no longer t
 test('a restore turns to the copy when it finds damage, unless --storage forbids that', async () => {
   const time = await mark('main', 'offsite');
   const files = s3Files(s3.storage(), AbortSignal.timeout(60_000));
-  for (const key of (await s3.keys()).filter((each) => each.includes('/restic/data/')))
-    await files.write(key, (await files.read(key))!.fill(0, 40, 80));
+  // A collection restore reads only some blobs, so each one is damaged. A pack ends with its header and the header's length.
+  for (const key of (await s3.keys()).filter((each) => each.includes('/restic/data/'))) {
+    const pack = (await files.read(key))!;
+    await files.write(key, pack.fill(0, 0, pack.length - 4 - pack.readUInt32LE(pack.length - 4)));
+  }
   const { items } = JSON.parse(await stack.run('backup', 'list', '-o', 'json'));
   const backup = items.find(({ status }: { status: { storage: string } }) => status.storage === 'main')
     .metadata.name;
