@@ -56,6 +56,7 @@ describe.skipIf(process.getuid?.() !== 0)('a member on a small disk', { timeout:
       type: 'ReplicaSet',
       members: 1,
       version: MONGODB_7,
+      maintenance: { interruption: 'Allowed' },
       additionalMongodConfig,
     });
     series = {
@@ -84,10 +85,12 @@ describe.skipIf(process.getuid?.() !== 0)('a member on a small disk', { timeout:
       /orders-0 will be full in about \d days.* MiB of shop\.events \([\d.]+ MiB unused\)/,
     );
     expect(await warning()).toContain('MiB of oplog');
-    expect(await stack.run('describe', 'mongodb', 'orders')).toContain('run compact for shop.events');
+    expect(await stack.run('describe', 'mongodb', 'orders')).toMatch(
+      /of shop\.events: +belay compact orders/,
+    );
 
     const before = freeBytes();
-    await client.db('shop').command({ compact: 'events', force: true });
+    await stack.run('compact', 'orders');
     expect(freeBytes() - before).toBeGreaterThan(20 * MIB);
     execFileSync('mount', ['-o', 'remount,size=4g', stack.agentDir()]);
     await stack.until(async () => (await warning()) === undefined, 'the end of the warning');
