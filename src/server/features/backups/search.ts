@@ -80,7 +80,7 @@ interface Progress {
 
 const storageOf = ({ snapshots }: Range): ObjectKey<'BackupStorage'> => storageKeyOf(snapshots[0].object);
 
-/** Stops at the first range that is not finished. Skips a failing storage if another has a part of the searched period. */
+/** Stops at the first range that is not finished. Skips a failing storage if another has a copy of the oplog. */
 async function searchNewestFirst(
   deps: ApiDeps,
   database: StoredObject<'MongoDB'> | null,
@@ -98,13 +98,13 @@ async function searchNewestFirst(
       unread += until + SECOND - since;
       continue;
     }
-    const hasCopy = ranges.some(
-      (other) =>
-        storageOf(other).name !== storageOf(range).name &&
-        !skipped.has(other) &&
-        other.from <= query.until &&
-        query.since <= other.to,
+    const others = ranges.filter(
+      (other) => storageOf(other).name !== storageOf(range).name && !skipped.has(other),
     );
+    // The ranges of a database's copies begin and end at different times.
+    const hasCopy = database?.spec.backup?.copies?.length
+      ? others.some(({ from, to }) => from <= query.until && query.since <= to)
+      : others.some(({ from, to }) => from <= since && until <= to);
     try {
       // A storage that hangs would use up the request's time.
       const problem = hasCopy && readProblemOf(await deps.store.get(storageOf(range)));
