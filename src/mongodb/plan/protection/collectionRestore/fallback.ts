@@ -14,11 +14,9 @@ export const hasFoundDamage = (report: RecoveryReport | undefined): boolean =>
 /** A job keeps its source until it is interrupted, so that its result names the storage that it has read. */
 export function withJobSource({ state, all }: PlannerInput, request: CollectionRequest): CollectionRequest {
   const active = state.collectionRestore?.active;
-  if (active?.uid !== request.uid) return withChosenSource(request, { failed: [], isKept: false });
-  const report = reportOf(
-    all.find(({ member }) => member.name === active.member),
-    active.uid,
-  );
+  if (active?.uid !== request.uid) return withChosenSource(request);
+  const view = all.find(({ member }) => member.name === active.member);
+  const report = reportOf(view, active.uid);
   const isKept = report !== undefined && report.fault !== 'transient';
   return withChosenSource(request, { ...active.source, failed: active.damaged ?? [], isKept });
 }
@@ -36,7 +34,7 @@ export function withNextStorage(
     { backup, storage, message: report.message, cause: report.cause },
   ];
   const request = observed.collectionRestores?.find(({ uid }) => uid === active.uid);
-  const next = request && sourceOf(withChosenSource(request, { backup, failed: damaged, isKept: false }));
+  const next = request && sourceOf(withChosenSource(request, { backup, failed: damaged }));
   const hasOther = next && damaged.every((each) => each.storage !== next.storage);
   return hasOther ? { ...active, damaged, member: null } : null;
 }

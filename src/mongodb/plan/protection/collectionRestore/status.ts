@@ -50,11 +50,9 @@ export function collectionStatus(
   const unassigned = active.damaged ? 'turning to another storage' : NO_MEMBER;
   const job =
     view === undefined ? unassigned : [`${view.member.name}: ${doing}`, ...fallbackNotes(report)].join('; ');
+  const text = hasPrimaries(input) ? job : `waiting: ${NO_PRIMARY}`;
   return {
-    ...statusOf('Running', hasPrimaries(input) ? job : `waiting: ${NO_PRIMARY}`, {
-      ...active,
-      ...active.source,
-    }),
+    ...statusOf('Running', text, { ...active, ...active.source }),
     stage: active.swapping || request.replaced ? SWAPPING : copyStage,
     ...(totalBytes > 0 && { progress: { doneBytes, totalBytes } }),
   };

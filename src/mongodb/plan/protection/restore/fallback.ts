@@ -10,7 +10,7 @@ interface SourceInUse extends SourceStatus {
   /** The sources that they could not read. */
   readonly failed: readonly SkippedSource[];
   /** They continue with it, even if it now has a problem. */
-  readonly isKept: boolean;
+  readonly isKept?: boolean;
 }
 
 /**
@@ -19,7 +19,7 @@ interface SourceInUse extends SourceStatus {
  */
 export function withChosenSource<Request extends RestoreRequest>(
   original: Request,
-  inUse: SourceInUse,
+  inUse: SourceInUse = { failed: [] },
 ): Request {
   if (original.choices === undefined) return original;
   const { choices, ...request } = original;
@@ -42,7 +42,7 @@ export function withChosenSource<Request extends RestoreRequest>(
 export function preparedSource(state: State, request: RestoreRequest): SourceInUse {
   const preparation = preparationOf(state, request.uid);
   const { source, skipped = [] } = preparation?.request ?? {};
-  if (!preparation || !source) return { failed: [], isKept: false };
+  if (!preparation || !source) return { failed: [] };
   const { name: backup, storage } = source;
   const failed = skipped.filter(({ cause }) => cause !== undefined);
   // A lack of disk space is no fault of a source.
