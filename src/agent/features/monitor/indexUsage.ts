@@ -22,8 +22,8 @@ import { publicIndex } from './timeSeries.ts';
 const PAGE_TIME: Millis = SECOND;
 const PAGE_INDEXES = 2_000;
 const LIMIT = { maxTimeMS: OBSERVE_TIMEOUT };
-/** NamespaceNotFound, CommandNotSupportedOnView. */
-const NO_COLLECTION = [26, 166];
+/** NamespaceNotFound, CommandNotSupportedOnView, and its variant for a sharded time series on MongoDB 7.0. */
+const NO_COLLECTION = [26, 166, 169];
 
 /** The indexes of the collections after `after`: of those in `only`, or else of all. */
 export async function readIndexes(
