@@ -232,6 +232,8 @@ describe('with a snapshot', () => {
       },
     );
     expect([files.includes('customer'), files.includes(CANARY)]).toEqual([true, false]);
+    // The next tests would take the directory of its proof for that of a rehearsal.
+    await new Backups(db).untilSummary(({ proof }) => proof?.lastProven?.backup === 'during');
   });
 
   const STAGES: Readonly<Record<string, () => Promise<boolean> | boolean>> = {
