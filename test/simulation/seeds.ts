@@ -375,4 +375,5 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
   { seed: 731_200_743, found: 'a lost config was resent for ever to an only member that served again' },
   { seed: 812_300_331, found: 'the checker took a waiting request for a lock' },
   { seed: 731_200_919, found: 'a config without a reply was resent for ever to an only member that ran it' },
+  { seed: 927_011_017, found: 'a late report let a second change restart an only member that served again' },
 ];

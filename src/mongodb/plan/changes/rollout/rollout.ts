@@ -55,6 +55,7 @@ import {
   availabilityObstacle,
   hasNoElectablePeer,
   isIndispensable,
+  isRestartForbidden,
   noElectableSecondary,
   unhealthyText,
   wouldStopWrites,
@@ -76,6 +77,9 @@ import { versionObstacle } from './versionObstacle.ts';
 
 /** mongod closes its connections when its horizons change, which is no reason to restart it for a certificate. */
 const RECONNECT_GRACE: Millis = 10 * SECOND;
+
+/** How long a starting member may take to be reported as serving. */
+const START_GRACE: Millis = 30 * SECOND;
 
 /** `settings` is left to `planSettings`. */
 type Need = 'upgrade' | 'reload' | 'settings' | 'certificate' | null;
@@ -352,7 +356,7 @@ function stepDownOrRestart(
   if (unchecked !== null) return unchecked;
   // A member in progress skips the checks of `stepFor`, but it may be serving again.
   const isNeeded = isHealthy(view, members) && wouldStopWrites(input, view);
-  const obstacle = isNeeded ? availabilityObstacle(input, view, members) : null;
+  const obstacle = isNeeded ? availabilityObstacle(input, view, members) : awaitStart(input, view);
   if (obstacle !== null) return obstacle;
   if (stateOf(view) !== 'PRIMARY' || members.length === 1) return restart(input, view, lacks);
   // The spec allows the interruption, and no other member is electable.
@@ -361,6 +365,18 @@ function stepDownOrRestart(
   const held =
     backingOff(input, 'stepDown', view.member.replicaSet) ?? awaitDriverDiscovery(input, view, members);
   return held ?? stepDownAction(view.member, reasonOf(input, view.member));
+}
+
+/** Delays a second restart of a member that writes depend on. Its report can be seconds old, so it may serve by now. */
+function awaitStart({ all, desired, now }: PlannerInput, view: MemberView): Decision | null {
+  const { name, stage } = view.member;
+  const process = view.facts?.process;
+  if (process?.kind !== 'starting' && process?.kind !== 'running') return null;
+  if (stage !== 'reloading' || isDown(view) || !isRestartForbidden(view, all, desired)) return null;
+  // The start time comes from the host's clock, which may be far ahead.
+  if (Math.abs(now - process.since) >= START_GRACE) return null;
+  const detail = `${name} is starting; its next change is waiting for the result`;
+  return waitUntil('DisruptionInProgress', process.since + START_GRACE, detail, name);
 }
 
 /** The restart changes the member's binary or config. One that only loads a certificate must not be delayed. */
