@@ -31,6 +31,12 @@ test('the files apply without warnings, and only the private one has secrets', a
   expect((await init(`orders ${BUCKET}`, dir)).err).toContain('orders.yaml already exists');
 });
 
+test('--dir creates its directory', async () => {
+  const { code, read } = await init(`nested ${BUCKET}`, join(cli.dir, 'new', 'folder'));
+  expect(code).toBe(0);
+  expect(read('nested.yaml')).toContain('kind: MongoDB');
+});
+
 async function keysFrom(file: string | Buffer) {
   const dir = mkdtempSync(join(cli.dir, 'init-'));
   const args = ['init', 'keys', ...BUCKET.split(' '), '--storage-only', '--dir', dir];
