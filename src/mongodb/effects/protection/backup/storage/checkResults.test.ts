@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { DAY, MINUTE, SECOND } from '../../../../../base/units.ts';
 import { succeededStatus } from '../../../../plan/protection/backup/catalog/backups.ts';
 import type { BackupObject, StorageObject } from '../catalog/objects.ts';
-import { compareWithListing, storageInputs } from './checkResults.ts';
+import { compareWithListing, sizeWarnings, storageInputs } from './checkResults.ts';
 import { pauseEnd } from './storageChecks.ts';
 
 const OWN = [
@@ -82,4 +82,9 @@ test('only a large storage pauses between checks, and not after an edit or with 
     0,
     0,
   ]);
+});
+
+test('a storage warns above its documented number of backups', () => {
+  expect(sizeWarnings(10_000)).toEqual([]);
+  expect(sizeWarnings(10_001)).toEqual([expect.stringContaining('move some databases')]);
 });

@@ -15,6 +15,16 @@ export interface CheckResults {
   readonly unchecked: readonly string[];
 }
 
+/** The store takes a status of 4 MiB, and a backup's finding can take 400 bytes of it. */
+const MOST_BACKUPS = 10_000;
+
+export const sizeWarnings = (backups: number): readonly string[] =>
+  backups > MOST_BACKUPS
+    ? [
+        `it has more than ${MOST_BACKUPS} backups, so its checks are slow and may not fit in its status; move some databases to a BackupStorage with another prefix or path`,
+      ]
+    : [];
+
 /** A storage can hold the backups of thousands of databases, and each looks up only its own. */
 const indexOf = perObject(({ status }: StorageObject) => ({
   missing: new Set(status?.missing),

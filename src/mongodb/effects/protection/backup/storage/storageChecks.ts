@@ -23,7 +23,7 @@ import {
 import { mayHaveFinished, unreportedBackups } from '../catalog/unreportedBackups.ts';
 import type { ReconcilerDeps } from '../observe.ts';
 import { flawOf, snapshotVerdict, wasPasswordInUse } from '../snapshots/storageSnapshots.ts';
-import { compareWithListing, resultsFor } from './checkResults.ts';
+import { compareWithListing, resultsFor, sizeWarnings } from './checkResults.ts';
 import { storageHosts } from './storageHosts.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
 import { CHECK_INTERVAL, FolderListings, type Listing } from './storageListings.ts';
@@ -168,6 +168,7 @@ export class StorageChecks implements Reconciler {
         ...hanging.filter((message) => message !== ready.message),
         ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
         ...listingWarnings(listings),
+        ...sizeWarnings(backups.length),
         ...verdict.warnings,
         ...(locks.protection?.problem ? [`the locks are not extended: ${locks.protection.problem}`] : []),
         ...this.#limitWarnings(object, users),
