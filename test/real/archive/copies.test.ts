@@ -156,3 +156,39 @@ test('the main storage returns, and catches up after a hang', async () => {
   await stack.run('restore', 'create', 'shop', '--time', time, '--storage', 'main', '--yes');
   await expectRestored();
 });
+
+test('deleting every backup of the copy leaves the main storage whole, and the copy starts again', async () => {
+  await untilProven();
+  const time = await mark('main', 'offsite');
+  const { items } = JSON.parse(await stack.run('backup', 'list', '-o', 'json'));
+  for (const { metadata, status } of items)
+    if (status.storage === 'offsite') await stack.run('backup', 'delete', metadata.name, '--yes');
+  const flags = ['restore', 'create', 'shop', '--time', time, '--yes'];
+  expect((await stack.belay([...flags, '--storage', 'offsite'])).code).not.toBe(0);
+  await stack.run(...flags, '--name', 'without-copy');
+  expect(await untilRestore(stack, 'without-copy')).toMatchObject({ state: 'Succeeded', storage: 'main' });
+  await expectRestored();
+  await untilProven();
+  await stack.run(
+    'restore',
+    'create',
+    'shop',
+    '--time',
+    await mark('offsite'),
+    '--storage',
+    'offsite',
+    '--yes',
+  );
+  await expectRestored();
+});
+
+test('a restore ignores a new copy that has no backup yet', async () => {
+  await untilProven();
+  const time = await mark('main', 'offsite');
+  await applyS3Storage(stack, s3, 'empty', { ...ENCRYPTION, prefix: 'empty' });
+  await db.apply(windowPolicy('main', { copies: [{ storage: 'empty' }, { storage: 'offsite' }] }));
+  await stack.run('restore', 'create', 'shop', '--time', time, '--yes');
+  await expectRestored();
+  await untilProven();
+  await mark('main', 'empty', 'offsite');
+});
