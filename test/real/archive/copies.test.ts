@@ -157,28 +157,18 @@ test('the main storage returns, and catches up after a hang', async () => {
   await expectRestored();
 });
 
-test('deleting every backup of the copy leaves the main storage whole, and the copy starts again', async () => {
+test("the copy's last snapshot cannot be deleted, although the main storage has one", async () => {
   await untilProven();
   const time = await mark('main', 'offsite');
   const { items } = JSON.parse(await stack.run('backup', 'list', '-o', 'json'));
-  for (const { metadata, status } of items)
-    if (status.storage === 'offsite') await stack.run('backup', 'delete', metadata.name, '--yes');
-  const flags = ['restore', 'create', 'shop', '--time', time, '--yes'];
-  expect((await stack.belay([...flags, '--storage', 'offsite'])).code).not.toBe(0);
-  await stack.run(...flags, '--name', 'without-copy');
-  expect(await untilRestore(stack, 'without-copy')).toMatchObject({ state: 'Succeeded', storage: 'main' });
-  await expectRestored();
-  await untilProven();
-  await stack.run(
-    'restore',
-    'create',
-    'shop',
-    '--time',
-    await mark('offsite'),
-    '--storage',
-    'offsite',
-    '--yes',
-  );
+  const refusals = [];
+  for (const { metadata, status } of items) {
+    if (status.storage !== 'offsite') continue;
+    const { code, err } = await stack.belay(['backup', 'delete', metadata.name, '--yes']);
+    if (code !== 0) refusals.push(err);
+  }
+  expect(refusals).toEqual([expect.stringContaining('belay backup create shop --storage offsite')]);
+  await stack.run('restore', 'create', 'shop', '--time', time, '--storage', 'offsite', '--yes');
   await expectRestored();
 });
 
