@@ -1,8 +1,10 @@
 /** A migration into a sharded cluster that meets one obstacle after the other. The tests build on each other. */
 
 import { MongoClient } from 'mongodb';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { SYSTEM_USERNAMES } from '../../../src/model/index.ts';
+import { scramCredentials } from '../../../src/security/scram.ts';
+import { documentOf } from '../../support/backups.ts';
 import { isCaughtUp, MigratedDatabase, sourceSecret } from '../../support/migration/migrated.ts';
 import { expectWritesRefused, ordersOf } from '../../support/migration/orders.ts';
 import { READER, Source, WRITER } from '../../support/migration/source.ts';
@@ -35,14 +37,38 @@ afterAll(() => Promise.all([stack?.stop(), source?.stop()]));
 
 const asAdmin = <T>(work: (client: MongoClient) => Promise<T>): Promise<T> => shop.withClient(work, 'backup');
 
+async function clientOf(username: string, password: string): Promise<MongoClient> {
+  const { connectionString, caPem } = await shop.login('backup');
+  return new MongoClient(connectionString.replace(/\/\/.*@/, `//${username}:${password}@`), { ca: caPem });
+}
+
+/** Declares a user as the Kubernetes operator does, and logs in. */
+async function expectPrecomputedUser(name: string): Promise<void> {
+  const credentials = JSON.stringify({
+    'SCRAM-SHA-256': await scramCredentials('SCRAM-SHA-256', name, 'secret'),
+  });
+  await stack.apply({ apiVersion: 'v1', kind: 'Secret', metadata: { name }, stringData: { credentials } });
+  await stack.apply(
+    documentOf('MongoDBUser', name, {
+      mongodbResourceRef: { name: 'shop' },
+      username: name,
+      db: 'admin',
+      roles: [{ name: 'read', db: 'shop' }],
+      scramSecretKeyRef: { name },
+    }),
+  );
+  await stack.untilPhase(name, 'Ready', 'default', 'mongodbusers');
+  const client = await clientOf(name, 'secret');
+  onTestFinished(() => client.close());
+  expect(await ordersOf(client).countDocuments({ _id: 1 })).toBe(1);
+}
+
 /** No system user can write to the copy, so the intruder is a user that an administrator has created for that. */
 async function insertPastBlock(_id: number): Promise<void> {
   const login = { username: 'intruder', password: 'intruder-secret' };
   const createUser = { createUser: login.username, pwd: login.password, roles: ['root'] };
   await shop.withClient((client) => client.db('admin').command(createUser), 'userAdmin');
-  const { connectionString, caPem } = await shop.login('backup');
-  const uri = connectionString.replace(/\/\/.*@/, `//${login.username}:${login.password}@`);
-  const client = new MongoClient(uri, { ca: caPem });
+  const client = await clientOf(login.username, login.password);
   await ordersOf(client)
     .insertOne({ _id })
     .finally(() => client.close());
@@ -78,6 +104,12 @@ test(
     expect(shards.map(({ repl }) => repl.userWriteBlockMode)).toEqual([enabled, enabled]);
   },
   2 * LONG,
+);
+
+test(
+  'a user with precomputed credentials works before the cutover',
+  () => expectPrecomputedUser('early'),
+  LONG,
 );
 
 test(
@@ -152,5 +184,11 @@ test(
       'already been cut over',
     );
   },
+  LONG,
+);
+
+test(
+  'a user with precomputed credentials works after the cutover',
+  () => expectPrecomputedUser('late'),
   LONG,
 );

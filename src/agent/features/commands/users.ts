@@ -1,9 +1,9 @@
 /** Users and roles: the first one through the localhost exception, then everything else by the user administrator. */
 import { createHash, createHmac, pbkdf2, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual, promisify } from 'node:util';
-import type { Db, Document } from 'mongodb';
+import type { Db, Document, UpdateResult } from 'mongodb';
 import type { Secret } from '../../../base/secret.ts';
-import { USER_NOT_FOUND, unless } from '../../../driver/command.ts';
+import { codeOf, USER_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { parseUserCredentials, SCRAM, type ScramCredentials } from '../../../model/mongodb/scram.ts';
 import type {
   CommandOf,
@@ -15,6 +15,7 @@ import type {
 import { admin, type Connection, done, notPrimary, tryLogin } from '../../core/database/commandContext.ts';
 import { internalLogin, mayHaveHappened, refusal } from '../../core/database/mongo.ts';
 import { type Refusal, refused } from '../../core/database/refusals.ts';
+import { BOUNDED, ClusterReader } from '../shardRemoval/cluster.ts';
 
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
@@ -266,13 +267,34 @@ async function storeCredentials(
   const credentials = credentialsOf(user);
   if (credentials === undefined) return;
   context.signal.throwIfAborted();
-  // Until the cutover of a migration, no system user may write to this collection.
-  const writer = 'config' in context ? admin(context, internalLogin(context.config)) : db;
-  const { matchedCount } = await writer
-    .collection<{ _id: string }>('system.users')
-    .updateOne({ _id: key(user) }, { $set: { credentials } }, { writeConcern: { w: 'majority' } });
+  const write = (adminDb: Db): Promise<UpdateResult> =>
+    adminDb
+      .collection<{ _id: string }>('system.users')
+      .updateOne({ _id: key(user) }, { $set: { credentials } }, { writeConcern: { w: 'majority' } });
+  const { matchedCount } = await write(db).catch((failure: unknown) => {
+    // Until the cutover of a migration, no system user may write to this collection.
+    if (codeOf(failure) === UNAUTHORIZED && 'config' in context) return asMember(context, write);
+    throw failure;
+  });
   await db.command({ invalidateUserCache: 1 });
   changes.credentialsStored = matchedCount === 1;
+}
+
+/** Runs `work` with the members' own credentials. A router does not accept those, so its agent asks the config servers. */
+async function asMember<T>(
+  context: Extract<Connection, { config: unknown }>,
+  work: (adminDb: Db) => Promise<T>,
+): Promise<T> {
+  const { config } = context;
+  if (config.product !== 'mongos') return work(admin(context, internalLogin(config)));
+  const cluster = new ClusterReader(config);
+  try {
+    const { map } = await cluster.router.db('admin').command({ getShardMap: 1 }, BOUNDED);
+    const primary = await cluster.primaryOf({ _id: 'the config servers', host: map.config });
+    return await work(primary.db('admin', BOUNDED));
+  } finally {
+    cluster.close();
+  }
 }
 
 /** Only a clear "wrong password" is drift; when a login cannot be tried, nothing is written. */
