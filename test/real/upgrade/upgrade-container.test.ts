@@ -48,7 +48,10 @@ function suite(): void {
     const volume = ownedDirectory(fs.mkdtempSync('/var/tmp/belay-container-'));
     onTestFinished(() => fs.rmSync(volume, { recursive: true, force: true }));
     mount(volume, DATA);
-    mount(path.join(await installRelease('0.5.0'), '../..'), IMAGE.belay);
+    const release = path.join(await installRelease('0.5.0'), '../..');
+    // A release is installed in a private directory, and the container has another user.
+    fs.chmodSync(release, 0o755);
+    mount(release, IMAGE.belay);
     mount(path.join(MONGODB_DIR, MONGODB_7), path.join(IMAGE.mongodb, MONGODB_7));
     const released = await start(DATABASE + user('app') + user('reports'));
     const login = JSON.parse((await released.belay('connect', 'shop', '--user', 'app', '-o', 'json')).out);
