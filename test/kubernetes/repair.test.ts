@@ -110,7 +110,7 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
     const claim = await claimOf(healthy);
     await corrupt(member);
     expect(await paste(await advised(belay, 'orders', 'ReadLogs', member))).toContain('WiredTiger');
-    await runSection(belay, 'Recovery on Kubernetes');
+    await runSection(belay, 'Follow the remedies');
     await belay.apply(
       resource('Operation', 'unsafe', { mongodbResourceRef, type: 'Replace', member: healthy }),
     );

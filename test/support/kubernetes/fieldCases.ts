@@ -59,6 +59,8 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^backup\.maxWriteStall$/, '5s'],
   [/^backup\.recoveryWindow$/, '14d'],
   [/^backup\.archiveInterval$/, '30s'],
+  [/^backup\.copies$/, [{ storage: 'offsite' }]],
+  [/^backup\.proof$/, { enabled: false }],
   [/^backup\.pitr$/, { enabled: true }],
   [/^backup\.drill$/, { cron: '0 4 * * 0' }],
   [/^backup\.replacePbmConfig$/, true],
@@ -93,7 +95,10 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
 /** Other fields without which a change would be refused or never published. */
 const COMPANIONS: readonly (readonly [RegExp, Loose])[] = [
   [/Horizons$|\.tls\.|ClientTLS/, { security: { certsSecretPrefix: 'prod', tls: { enabled: true } } }],
-  [/^backup\.(recoveryWindow|archiveInterval)$/, { backup: { storage: 's3', recoveryWindow: '7d' } }],
+  [
+    /^backup\.(recoveryWindow|archiveInterval|copies|proof)$/,
+    { backup: { storage: 's3', recoveryWindow: '7d' } },
+  ],
 ];
 
 const sampleAt = (at: Path): unknown =>
