@@ -90,7 +90,7 @@ test('doctor reports kernel settings and startup warnings', async () => {
 
 async function kernelCheck() {
   const { checks }: ProductionReport = JSON.parse(
-    await guest.run('belay doctor --production -o json || true'),
+    await guest.run('belay doctor --production --allow-one-machine -o json || true'),
   );
   return checks.find(({ id }) => id === 'kernel');
 }
