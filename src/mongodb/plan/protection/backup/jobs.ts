@@ -1,13 +1,15 @@
 /** Follows the one running job to its end. */
 
-import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { silence } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { JOB_STEP } from '../../core/stepNames.ts';
 import type { State } from '../../core/types.ts';
 import { foundInStorage, succeededStatus, withResult } from './catalog/backups.ts';
 import { timeText } from './catalog/restorePoints.ts';
+import { goalSteps } from './goals.ts';
 import { METHOD_JOBS } from './methodTables.ts';
 import { isPart, withPartTaken, withShardsStarted } from './snapshots/clusterSnapshot.ts';
 import { requestedLock } from './snapshots/snapshotLock.ts';
@@ -16,6 +18,8 @@ import type { BackupStatus, BackupTask, JobTask, RunningJob } from './types.ts';
 
 /** A job that no agent reports for this long has failed. */
 const SILENCE_LIMIT: Millis = 5 * MINUTE;
+/** A connected agent that has not reported a job for this long does not have it. */
+const REPORT_LIMIT: Millis = 30 * SECOND;
 
 type JobReport = Pick<BackupJobReport, 'state' | 'message' | 'name' | 'backup' | 'progress'>;
 
@@ -64,13 +68,33 @@ function follow(
   return { job, end: { state: 'failed', message } };
 }
 
+/**
+ * The agent lacks the job, and cannot take it before it has a new goal or PBM has a new config. Both wait for the running job, and
+ * no oplog may be saved meanwhile, so the job must return to the queue.
+ */
+function needsSetUpFirst(input: PlannerInput, job: RunningJob): boolean {
+  const { via, requestId, task, silentSince } = job;
+  if (silentSince === null || input.now - silentSince < REPORT_LIMIT) return false;
+  if (!input.all.some(({ member, facts }) => member.name === via && facts !== null)) return false;
+  if (involvesOtherMembers(job)) return false;
+  const resend = { kind: JOB_STEP, via, requestId, task, resend: true } as const;
+  return goalSteps(input).some(({ member }) => member === via) || METHOD_JOBS.guard(resend, input) !== null;
+}
+
+/** The job is a part of a cluster's snapshot, or a backup that PBM has begun. */
+function involvesOtherMembers(job: RunningJob): boolean {
+  if (job.task.kind !== 'backup') return false;
+  const { snapshot } = job.task;
+  return snapshot === undefined ? storedNameOf(job) !== undefined : snapshot.part !== undefined;
+}
+
 export function followJob(input: PlannerInput): State {
   const { state, now } = input;
   const known = backupState(state).job;
   if (known === null) return state;
   if (known.parts?.length) return followParts(input, known, known.parts);
   const { job, end } = follow(input, known);
-  if (end === undefined) return withBackup(state, { job });
+  if (end === undefined) return withBackup(state, { job: needsSetUpFirst(input, job) ? null : job });
   const snapshot = end.backup?.snapshot;
   return snapshot !== undefined && isPart(job) && snapshot.cluster === undefined
     ? withBackup(state, { job: withShardsStarted(job, snapshot) })

@@ -2,7 +2,7 @@
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import type { StepOf } from '../../../core/decisions.ts';
-import { type GuardInput, type Refusal, refuse } from '../../../core/guard.ts';
+import { type Refusal, refuse } from '../../../core/guard.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { withFailure, withoutRetry } from '../../../core/state.ts';
 import { FAILED_JOB, type JOB_STEP } from '../../../core/stepNames.ts';
@@ -88,7 +88,7 @@ export function pbmTasks(input: PlannerInput, queued: readonly QueuedBackup[]): 
     : [...cleanup, ...backups];
 }
 
-function guardJob({ task }: StepOf<typeof JOB_STEP>, input: GuardInput): Refusal | null {
+function guardJob({ task }: StepOf<typeof JOB_STEP>, input: PlannerInput): Refusal | null {
   if (task.kind === 'configure' || task.kind === 'removeProfile') return null;
   if (
     task.kind === 'backup' &&

@@ -73,6 +73,20 @@ test('backups are not ready while the running snapshot cannot use its storage', 
   expect(backupCondition(f.scene())).toMatchObject({ status: 'False', reason: 'StorageUnavailable' });
 });
 
+test.each([
+  ['a new goal', { kind: 'pbmGoal' }],
+  ['a new config of PBM', { kind: 'pbmJob', task: { kind: 'configure' } }],
+])('a snapshot that its agent lacks returns to the queue if it needs %s', (need, step) => {
+  const f = started();
+  if (need === 'a new goal') f.pbm = { [f.state.backup!.job!.via]: { goalVersion: 0 } };
+  else f.inventory = { ...f.inventory, storage: '/elsewhere' };
+  f.now += MINUTE / 6;
+  expect(f.steps()).toMatchObject([{ resend: true }]);
+  f.now += MINUTE;
+  expect(f.steps()).toMatchObject([step]);
+  expect(statusOf(f, 's')?.state).toBe('Waiting');
+});
+
 describe('the member', () => {
   test('is a secondary, and the one of the previous snapshot unless that is primary now', () => {
     for (const [previous, chosen] of [
