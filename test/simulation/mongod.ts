@@ -450,6 +450,9 @@ export class Mongod {
     const copy = [...(source?.data.log ?? [])];
     const begin = copy.at(-1);
     this.#later(millis, () => {
+      // An attempt that the member has given up must not replace the data of a later one.
+      if (this.machine.initialSync?.token !== token)
+        return { kind: 'cloneFailed', token, message: 'aborted' };
       const there = source?.phase === 'listening' && this.#connects(source);
       if (source === undefined || !there || begin === undefined || fails) {
         return { kind: 'cloneFailed', token, message: `${from} is not reachable` };

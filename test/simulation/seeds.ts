@@ -376,4 +376,6 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
   { seed: 812_300_331, found: 'the checker took a waiting request for a lock' },
   { seed: 731_200_919, found: 'a config without a reply was resent for ever to an only member that ran it' },
   { seed: 927_011_017, found: 'a late report let a second change restart an only member that served again' },
+  { seed: 927_020_259, found: 'an aborted initial sync left a hole in the oplog of a simulated member' },
+  { seed: 927_020_598, found: 'the A13 check required the stop of a replaced member on an isolated host' },
 ];

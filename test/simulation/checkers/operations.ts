@@ -1,4 +1,5 @@
 /** A13: The final state of an operation never changes, and an operation that succeeded has done its work. */
+import type { ReplicaSetConfig } from '../../../simulator/src/member/config.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import { type Operation, seriesOf } from '../../../src/model/index.ts';
@@ -36,6 +37,8 @@ export const operations: Checker = ({ sim, injector }) => {
   const ended = new Map<string, State>();
   /** When a primary's process last ended, or last ran where no control plane reached it, by address. */
   const primaryAt = new Map<string, Millis>();
+  /** The configuration of the last primary, by replica set. */
+  const configs = new Map<string, ReplicaSetConfig>();
   const check = (): void => {
     for (const operation of objectsOf(sim, 'Operation')) {
       const { uid, name } = operation.metadata;
@@ -56,7 +59,7 @@ export const operations: Checker = ({ sim, injector }) => {
       const then = before.get(uid) as Before;
       const why =
         state === 'Succeeded' && injector.manualChanges.size === 0
-          ? unfinishedWork(sim, operation, then)
+          ? unfinishedWork(sim, operation, then, configs)
           : null;
       if (why !== null) sim.trace.fail('A13', `${name} is reported as Succeeded though ${why}`);
     }
@@ -74,6 +77,8 @@ export const operations: Checker = ({ sim, injector }) => {
     },
     committed: check,
     member: ({ phase, machine, host }) => {
+      if (machine.leader !== null && machine.config !== null)
+        configs.set(machine.config.setName, machine.config);
       if (phase === 'gone' && machine.leader !== null) primaryAt.set(host, sim.timeline.now);
     },
   };
@@ -96,10 +101,22 @@ function remember(sim: Simulation, target: StoredObject): Before {
   };
 }
 
-const isRemoved = (mongod: Mongod | null): boolean => mongod?.state === 'REMOVED';
+type Configs = ReadonlyMap<string, ReplicaSetConfig>;
+
+/** An isolated member does not learn of its removal. */
+function isRemoved(mongod: Mongod | null, configs: Configs): boolean {
+  if (mongod === null) return false;
+  const config = configs.get(mongod.machine.config?.setName ?? '');
+  return mongod.state === 'REMOVED' || config?.members.every(({ host }) => host !== mongod.host) === true;
+}
 
 /** Describes the work that a successful operation has not done; null if there is none. */
-function unfinishedWork(sim: Simulation, operation: StoredObject, before: Before): string | null {
+function unfinishedWork(
+  sim: Simulation,
+  operation: StoredObject,
+  before: Before,
+  configs: Configs,
+): string | null {
   const spec = operation.spec as Operation['spec'];
   const target = clusterOf(sim, operation);
   if (target === null) return null;
@@ -118,7 +135,7 @@ function unfinishedWork(sim: Simulation, operation: StoredObject, before: Before
         return (
           asked &&
           !skipped &&
-          !isRemoved(mongod) &&
+          !isRemoved(mongod, configs) &&
           process !== null &&
           before.processes.get(name) === process
         );
@@ -159,7 +176,7 @@ function unfinishedWork(sim: Simulation, operation: StoredObject, before: Before
     }
     case 'Suspend':
       // A replaced member may still run on a host that was unreachable.
-      return members.some(({ mongod, router }) => (mongod ?? router) !== null && !isRemoved(mongod))
+      return members.some(({ mongod, router }) => (mongod ?? router) !== null && !isRemoved(mongod, configs))
         ? 'members still run'
         : null;
     default:
