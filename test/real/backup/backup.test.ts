@@ -75,6 +75,20 @@ test('BKP-01 a restart waits for the running backup, and a queued backup for the
   expect((await s3.keys()).join()).not.toContain(queued.pbmName);
 });
 
+test("a backup waits while PBM has the member's state from its shutdown", async () => {
+  const { modifiedCount } = await database.withClient(
+    (client) =>
+      client
+        .db('admin')
+        .collection('pbmAgents')
+        .updateMany({}, { $set: { s: 6, str: 'UNKNOWN' } }),
+    'backup',
+  );
+  expect(modifiedCount).toBe(1);
+  expect(await backups.take('patient')).toMatchObject({ state: 'Succeeded' });
+  await backups.delete('patient');
+});
+
 test('A11.2 point-in-time recovery takes its own base, which cannot be deleted, and shows its range', async () => {
   await database.change({ backup: { storage: 'main', pitr: { enabled: true, oplogSpan: '3s' } } });
   const { restorable, lastSuccessful } = await backups.untilSummary(

@@ -58,7 +58,11 @@ interface Config {
   readonly storage?: StoredConfig;
 }
 
-type Node = PbmInventory['nodes'][number] & { readonly alive: boolean; readonly primary: boolean };
+type Node = PbmInventory['nodes'][number] & {
+  readonly alive: boolean;
+  readonly primary: boolean;
+  readonly secondary: boolean;
+};
 
 function locationOf(config: Config | undefined): string | null {
   const storage = bucketOf(config?.storage) ?? config?.storage?.filesystem;
@@ -230,6 +234,7 @@ export class PbmCollections {
           host: String(n),
           alive,
           primary: s === 1,
+          secondary: s === 2,
           ok,
           ...(ok ? {} : { error: this.#redactor.message(error) }),
         };
@@ -355,7 +360,9 @@ export class PbmCollections {
       ...((await this.#cluster.isResharding()) && { resharding: true }),
       storage: locationOf(main),
       profiles: configs.flatMap(({ profile, name }) => (profile && name ? name : [])),
-      nodes: (await this.nodes()).map(({ alive: _alive, primary: _primary, ...node }) => node),
+      nodes: (await this.nodes()).map(
+        ({ alive: _alive, primary: _primary, secondary: _secondary, ...node }) => node,
+      ),
       operations: locks
         .filter(({ type }) => type !== 'pitr')
         .map(({ type, replset, stale }) => ({ type: String(type), replicaSet: String(replset), stale })),

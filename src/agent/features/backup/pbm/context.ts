@@ -112,6 +112,9 @@ async function obstacle(
       return `no pbm-agent runs on the primary of ${name}`;
     if (kind === 'backup' && !alive.some(({ ok }) => ok))
       return `no pbm-agent of ${name} is ready: ${alive[0]?.error ?? 'no heartbeat'}`;
+    // PBM chooses a member by its recorded state, which can be unknown for seconds after a restart of mongod.
+    if (kind === 'backup' && !alive.some(({ ok, primary, secondary }) => ok && (primary || secondary)))
+      return `no pbm-agent of ${name} reports a primary or a secondary`;
   }
   return null;
 }
