@@ -10,6 +10,7 @@ import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { type Db, type Document, MinKey, type MongoClient } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import type { ClusterReader } from '../../../src/agent/core/database/clusterReader.ts';
 import { estimateBenefit } from '../../../src/agent/features/monitor/indexBenefit.ts';
 import { readIndexes } from '../../../src/agent/features/monitor/indexUsage.ts';
 import { SlowEntries } from '../../../src/agent/features/monitor/slowEntries.ts';
@@ -20,7 +21,6 @@ import { readBaselines, readRun } from '../../../src/agent/features/rehearsal/re
 import { replaySamples } from '../../../src/agent/features/rehearsal/replay/replay.ts';
 import { InsertSampler } from '../../../src/agent/features/rehearsal/sampling/inserts.ts';
 import { SampleWriter } from '../../../src/agent/features/rehearsal/sampling/samples.ts';
-import type { ClusterReader } from '../../../src/agent/features/shardRemoval/cluster.ts';
 import { inspectShards } from '../../../src/agent/features/shardRemoval/inspect.ts';
 import { Measurements } from '../../../src/agent/features/shardRemoval/measurements.ts';
 import {

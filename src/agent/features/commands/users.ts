@@ -12,10 +12,10 @@ import type {
   ManagedRole,
   ManagedUser,
 } from '../../../protocol/goalConfig.ts';
+import { BOUNDED, ClusterReader } from '../../core/database/clusterReader.ts';
 import { admin, type Connection, done, notPrimary, tryLogin } from '../../core/database/commandContext.ts';
 import { internalLogin, mayHaveHappened, refusal } from '../../core/database/mongo.ts';
 import { type Refusal, refused } from '../../core/database/refusals.ts';
-import { BOUNDED, ClusterReader } from '../shardRemoval/cluster.ts';
 
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;

@@ -1,8 +1,8 @@
 import type { CommandOutcome } from '../../../protocol/goalConfig.ts';
 import type { ShardRemovalCommand } from '../../../protocol/shardRemoval.ts';
+import { readConfig } from '../../core/database/clusterReader.ts';
 import { admin, type CommandContext, done } from '../../core/database/commandContext.ts';
 import { refusedHere } from '../commands/localRefusals.ts';
-import { readConfig } from './cluster.ts';
 
 /** Before MongoDB 8.3, `removeShard` both starts and commits a removal, so the shard's entry decides whether it is sent. */
 export async function changeShard(

@@ -3,7 +3,7 @@ import type { Document, MongoClient } from 'mongodb';
 import { rawDocuments } from '../../../collections/cursor.ts';
 import type { Fields } from '../../../collections/rawDocument.ts';
 import { type DrainFacts, MAX_LISTED } from '../../../protocol/shardRemoval.ts';
-import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
+import { BOUNDED, type ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
 
 /** The documents of `config.collections` with chunks on the shard, with the added fields `chunks` and `jumbo`. */
 export async function collectionsOn(router: MongoClient, shard: string): Promise<Document[]> {

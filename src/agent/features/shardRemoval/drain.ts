@@ -6,9 +6,9 @@ import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { within } from '../../../base/within.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { DrainFacts, Move, ShardRemovalCommand } from '../../../protocol/shardRemoval.ts';
+import { ClusterReader } from '../../core/database/clusterReader.ts';
 import { done } from '../../core/database/commandContext.ts';
 import { dropClient, endpointOf, openClient, refusal } from '../../core/database/mongo.ts';
-import { ClusterReader } from './cluster.ts';
 import { inspectShards } from './inspect.ts';
 import { Measurements } from './measurements.ts';
 

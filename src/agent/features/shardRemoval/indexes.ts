@@ -4,7 +4,7 @@ import { publicNamespace } from '../../../collections/collectionKind.ts';
 import { splitNamespace } from '../../../collections/namespace.ts';
 import { NAMESPACE_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { type IndexDifference, MAX_LISTED } from '../../../protocol/shardRemoval.ts';
-import { BOUNDED, type ClusterReader } from './cluster.ts';
+import { BOUNDED, type ClusterReader } from '../../core/database/clusterReader.ts';
 
 /** The index specifications of each collection, by namespace. */
 type Catalog = ReadonlyMap<string, readonly Document[]>;

@@ -6,8 +6,8 @@ import { collectionNames, kindOf, publicNamespace } from '../../../collections/c
 import { isApplicationDatabase, splitNamespace } from '../../../collections/namespace.ts';
 import { NAMESPACE_NOT_FOUND, unless, WHOLE_DEFINITIONS } from '../../../driver/command.ts';
 import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../protocol/shardRemoval.ts';
+import { BOUNDED, type ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
 import { blockingOrphans, chunkBytes, collectionsOn, lastMigration, strandedZones } from './chunks.ts';
-import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
 import { compareIndexes } from './indexes.ts';
 import type { Measurements } from './measurements.ts';
 

@@ -5,7 +5,7 @@ import { waitingPeriod } from '../../../base/periods.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { publicNamespace } from '../../../collections/collectionKind.ts';
 import type { WaitingBuild } from '../../../protocol/stuckWork.ts';
-import { BOUNDED } from '../shardRemoval/cluster.ts';
+import { BOUNDED } from '../../core/database/clusterReader.ts';
 
 /** Healthy members vote within moments of each other, and a restart takes a few seconds. */
 const NORMAL_WAIT: Millis = waitingPeriod(20 * SECOND);

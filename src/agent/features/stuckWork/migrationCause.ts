@@ -2,8 +2,8 @@
 import type { Document, MongoClient } from 'mongodb';
 import { attempt } from '../../../base/attempt.ts';
 import type { FailingMigration } from '../../../protocol/stuckWork.ts';
+import { BOUNDED, type ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
 import { MESSAGE_LENGTH } from '../../core/limits.ts';
-import { BOUNDED, type ClusterReader, readConfig } from '../shardRemoval/cluster.ts';
 import { compareIndexes } from '../shardRemoval/indexes.ts';
 import type { Aborted } from './abortedMigrations.ts';
 

@@ -4,7 +4,7 @@ import { MINUTE, type Millis } from '../../../base/units.ts';
 import { publicNamespace } from '../../../collections/collectionKind.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { FailingMigration } from '../../../protocol/stuckWork.ts';
-import { ClusterReader, readConfig } from '../shardRemoval/cluster.ts';
+import { ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
 import { AbortedMigrations } from './abortedMigrations.ts';
 import { type Diagnosis, diagnose } from './migrationCause.ts';
 

@@ -2,7 +2,7 @@
 import type { Document, FindOptions, MongoClient } from 'mongodb';
 import { MINUTE } from '../../../base/units.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import { dropClient, internalLogin, memberEndpoint, openClient } from '../../core/database/mongo.ts';
+import { dropClient, internalLogin, memberEndpoint, openClient } from './mongo.ts';
 
 export const BOUNDED = { timeoutMS: MINUTE };
 
