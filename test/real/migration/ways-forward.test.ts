@@ -1,5 +1,6 @@
 /** A migration into a sharded cluster that meets one obstacle after the other. The tests build on each other. */
 
+import { globSync, readFileSync } from 'node:fs';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { SYSTEM_USERNAMES } from '../../../src/model/index.ts';
@@ -61,6 +62,8 @@ async function expectPrecomputedUser(name: string): Promise<void> {
   const client = await clientOf(name, 'secret');
   onTestFinished(() => client.close());
   expect(await ordersOf(client).countDocuments({ _id: 1 })).toBe(1);
+  const logs = globSync(`${stack.dir}/**/*.log`).map((file) => readFileSync(file, 'utf8'));
+  expect(logs.join('\n').match(/not authorized.*storedKey/g)).toBeNull();
 }
 
 /** No system user can write to the copy, so the intruder is a user that an administrator has created for that. */

@@ -3,7 +3,7 @@ import { createHash, createHmac, pbkdf2, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import type { Db, Document, UpdateResult } from 'mongodb';
 import type { Secret } from '../../../base/secret.ts';
-import { codeOf, USER_NOT_FOUND, unless } from '../../../driver/command.ts';
+import { USER_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { parseUserCredentials, SCRAM, type ScramCredentials } from '../../../model/mongodb/scram.ts';
 import type {
   CommandOf,
@@ -271,13 +271,21 @@ async function storeCredentials(
     adminDb
       .collection<{ _id: string }>('system.users')
       .updateOne({ _id: key(user) }, { $set: { credentials } }, { writeConcern: { w: 'majority' } });
-  const { matchedCount } = await write(db).catch((failure: unknown) => {
-    // Until the cutover of a migration, no system user may write to this collection.
-    if (codeOf(failure) === UNAUTHORIZED && 'config' in context) return asMember(context, write);
-    throw failure;
-  });
+  const needsMember = 'config' in context && !(await mayWriteUsers(db));
+  const { matchedCount } = await (needsMember ? asMember(context, write) : write(db));
   await db.command({ invalidateUserCache: 1 });
   changes.credentialsStored = matchedCount === 1;
+}
+
+/**
+ * Until the cutover of a migration, no system user may write to the collection. The test is an update that matches nothing and has no
+ * credentials, because the server logs a command that it refuses.
+ */
+async function mayWriteUsers(adminDb: Db): Promise<boolean> {
+  const update = adminDb
+    .collection<{ _id: string }>('system.users')
+    .updateOne({ _id: '' }, { $unset: { customData: 1 } }, { writeConcern: { w: 'majority' } });
+  return (await unless([UNAUTHORIZED], update)) !== null;
 }
 
 /** Runs `work` with the members' own credentials. A router does not accept those, so its agent asks the config servers. */
