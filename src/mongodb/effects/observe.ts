@@ -53,7 +53,7 @@ import {
 import { observeRehearsals, openRehearsals } from './protection/rehearsal/objects.ts';
 import { observeRestores } from './protection/restore/objects.ts';
 import { isDeclaredLost } from './repair/lostHosts.ts';
-import { observePreserved } from './repair/preserved.ts';
+import type { PreservedFilesIndex } from './repair/preserved.ts';
 
 /** The planner's observation with its source documents. */
 export interface Observation extends Observed {
@@ -70,6 +70,7 @@ export interface ObserveDeps extends PlatformDeps, BackupDeps, ReleaseDeps {
   readonly userSecrets: UserSecrets;
   readonly certificates: SuppliedCertificates;
   readonly returning: ReconnectGrace;
+  readonly preservedFiles: PreservedFilesIndex;
 }
 
 type Cluster = Subject<Desired, State, 'MongoDB'>;
@@ -123,7 +124,7 @@ export async function observe(
     members: reports(),
     ...platform,
     ...observeReleases(deps, state, cluster.desired),
-    ...observePreserved(deps.agents, state, platform.capabilities),
+    ...deps.preservedFiles.observe(state, platform.capabilities),
     ...adoption,
     ...(drain && { drain }),
     preflights,

@@ -35,6 +35,7 @@ import { BackupIndex, databaseKeyOf } from './protection/backup/catalog/objects.
 import { addBackupReconcilers } from './protection/backup/setup.ts';
 import { type LocalAccess, Storages } from './protection/backup/storage/storages.ts';
 import { isDeclaredLost, lostHostReconciler } from './repair/lostHosts.ts';
+import { PreservedFilesIndex } from './repair/preserved.ts';
 
 export interface ProviderOptions {
   readonly engine: Engine;
@@ -109,6 +110,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     userIndex,
     operationIndex,
     patchedFleet: new PatchedFleetIndex(informer),
+    preservedFiles: new PreservedFilesIndex(agents),
     backupIndex: new BackupIndex(informer),
     storages: new Storages(store, userSecrets, agents, options.localAccess),
     returning,
@@ -172,8 +174,11 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     platform.watch((uid) => engine.wake('MongoDB', places.objectOf(uid))),
   );
   const stopAgents = agents.onChange((change) => {
-    if (change.kind === 'host') returning.heard(change.host);
-    if (change.kind === 'host') backups.hostChanged(change.host);
+    if (change.kind === 'host') {
+      returning.heard(change.host);
+      deps.preservedFiles.hostChanged(change.host);
+      backups.hostChanged(change.host);
+    }
     for (const uid of clustersOf(change, places)) engine.wake('MongoDB', uid);
   });
   return {
