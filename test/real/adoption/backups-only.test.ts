@@ -76,7 +76,7 @@ test("whatever would change the owner's members, users or data is refused", asyn
   await expectUnchanged();
 });
 
-test('a dropped collection is found, and comes back in a clone and under a new name', async () => {
+test('a dropped collection is found, and comes back in a clone and in place', async () => {
   const { stack, set } = orders;
   await set.command({ drop: 'marks' }, 'shop');
   await orders.untilProtected();
@@ -87,18 +87,13 @@ test('a dropped collection is found, and comes back in a clone and under a new n
   const copy = new Database(stack, 'copy', {});
   expect((await contents(copy))['shop.marks']).toEqual([1, 2]);
   await stack.run('delete', 'mongodb', 'copy', '--yes');
-  await stack.run(
-    'restore',
-    'create',
-    'orders',
-    ...position,
-    '--collection',
-    'shop.marks',
-    '--replace',
-    '--yes',
-  );
+  const replacement = ['--collection', 'shop.marks', '--replace', '--name', 'marks', '--yes'];
+  await stack.run('restore', 'create', 'orders', ...position, ...replacement);
   expect(await set.command({ count: 'marks' }, 'shop')).toMatchObject({ n: 2 });
-  await expectUnchanged();
+  // The journal stays for an undo until the Restore is deleted.
+  await stack.run('delete', 'restore', 'marks', '--yes');
+  await expect.poll(() => orders.ownersSettings(), { timeout: 60_000, interval: 1_000 }).toEqual(before);
+  await orders.expectOneHiddenMember();
 });
 
 test("a tenant's TTL and its user come back, but no user with more privileges", async () => {
