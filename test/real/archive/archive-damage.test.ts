@@ -1,23 +1,13 @@
 /** Damage to each kind of file of a recovery window, found by each kind of restore. The tests build on each other. */
-import {
-  chmodSync,
-  globSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { globSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
 import { RANGE_ENDS } from '../../../src/model/kinds/rangeEnd.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { alter, archivedTime, segmentsWith, whileArchiverRests } from '../../support/archiveDamage.ts';
 import { Backups } from '../../support/backups.ts';
-import { nextSecond } from '../../support/bank.ts';
-import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { contents, insert, ONE_MEMBER, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
@@ -38,29 +28,6 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-/** Keeps the file's size. Returns a function that repairs it. */
-function alter(file: string, from = 0): () => void {
-  const intact = readFileSync(file);
-  chmodSync(file, 0o600);
-  writeFileSync(file, Buffer.from(intact).fill(0, from));
-  return () => writeFileSync(file, intact);
-}
-
-/** A new time that the archive is past. */
-async function archivedTime(backup: string): Promise<string> {
-  const pointInTime = await nextSecond();
-  await untilSaved(db, backup, pointInTime);
-  await untilSaved(db, backup, await nextSecond().then(nextSecond));
-  return pointInTime;
-}
-
-async function segmentsWith(pointInTime: string): Promise<readonly string[]> {
-  const time = Date.parse(pointInTime);
-  return (await segmentsIn({ type: 'filesystem', path }, db.name))
-    .filter(({ start, end }) => timeOf(start.ts) < time && time <= timeOf(end.ts))
-    .map(({ key }) => `${path}/${key}`);
-}
-
 async function copyOrders(name: string, spec: Fields): ReturnType<typeof untilRestore> {
   await stack.apply(
     restoreDocument(db, name, { namespaces: ['shop.orders'], restoreAs: `shop.${name}`, ...spec }),
@@ -71,8 +38,8 @@ async function copyOrders(name: string, spec: Fields): ReturnType<typeof untilRe
 test('a collection restore finds an altered first segment, and the range returns with the file', async () => {
   const receiver = await addReceiver(stack);
   const backup = await nextBackup(db);
-  const pointInTime = await archivedTime(backup);
-  const later = await archivedTime(backup);
+  const pointInTime = await archivedTime(db, backup);
+  const later = await archivedTime(db, backup);
   const repairs = (await segmentsIn({ type: 'filesystem', path }, db.name))
     .filter(({ start }) => timeOf(start.ts) < Date.parse(pointInTime))
     .map(({ key }) => alter(`${path}/${key}`));
@@ -95,20 +62,11 @@ test('a collection restore finds an altered first segment, and the range returns
   await backups.until(backup, ({ rangeEndReason }) => rangeEndReason === undefined);
 });
 
-/** Runs `work` while the member neither uploads nor lists its archive. */
-async function whileArchiverRests(work: () => Promise<void>): Promise<void> {
-  await db.change(windowPolicy('disk', { archiveInterval: '10m' }));
-  await nextSecond().then(nextSecond).then(nextSecond);
-  await backups.condition('Configured');
-  await work();
-  await db.change(windowPolicy());
-}
-
 test('a restore that finds a segment missing ends the range, until the member has uploaded it again', async () => {
   const backup = await nextBackup(db);
-  const pointInTime = await archivedTime(backup);
-  await whileArchiverRests(async () => {
-    for (const file of await segmentsWith(pointInTime)) rmSync(file);
+  const pointInTime = await archivedTime(db, backup);
+  await whileArchiverRests(db, async () => {
+    for (const file of await segmentsWith(db, path, pointInTime)) rmSync(file);
     expect(await copyOrders('missing', { backup, pointInTime })).toMatchObject({
       cause: { code: 'OplogMissing' },
     });
@@ -126,10 +84,10 @@ test('a restore that finds a segment missing ends the range, until the member ha
 
 test('a restore names a missing key, and continues when it is back', async () => {
   const backup = await nextBackup(db);
-  const pointInTime = await archivedTime(backup);
+  const pointInTime = await archivedTime(db, backup);
   const [key = ''] = globSync(`${path}/oplog/*/key-*`);
   const intact = readFileSync(key);
-  await whileArchiverRests(async () => {
+  await whileArchiverRests(db, async () => {
     rmSync(key);
     const spec = { namespaces: ['shop.orders'], restoreAs: 'shop.keyless', backup, pointInTime };
     await stack.apply(restoreDocument(db, 'keyless', spec));
@@ -141,7 +99,7 @@ test('a restore names a missing key, and continues when it is back', async () =>
 
 test('an altered key is repaired', async () => {
   // The archiver has its copy of the key after an upload.
-  await archivedTime(await nextBackup(db));
+  await archivedTime(db, await nextBackup(db));
   const [key = ''] = globSync(`${path}/oplog/*/key-*`);
   const intact = readFileSync(key);
   alter(key, statSync(key).size - 20);
@@ -176,6 +134,6 @@ test('a replaced directory gets the key before a segment, and its first snapshot
   await backups.until(lost, ({ state }) => state === 'Missing');
   const backup = await nextBackup(db, since);
   await insert(db, 'shop.orders', [3]);
-  await copyOrders('replaced', { backup, pointInTime: await archivedTime(backup) });
+  await copyOrders('replaced', { backup, pointInTime: await archivedTime(db, backup) });
   expect(await contents(db)).toMatchObject({ 'shop.replaced': [1, 2, 3] });
 });

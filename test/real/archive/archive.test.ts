@@ -1,12 +1,12 @@
 // @builds 7.0 8.0 8.3
 /** A recovery window from its first snapshot to its retention, on a host that cannot install PBM. */
-import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { chainsOf } from '../../../src/backup/archive/chains.ts';
-import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
 import { RANGE_ENDS } from '../../../src/model/kinds/rangeEnd.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { alter, archivedTime, segmentsWith, whileArchiverRests } from '../../support/archiveDamage.ts';
 import { Backups } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { restoreAndCompare, untilSaved } from '../../support/comparison/restores.ts';
@@ -77,20 +77,7 @@ test('a restore first archives the last writes, which can then be restored', asy
   await backups.until(base, ({ rangeEndReason }) => rangeEndReason === 'the database was restored');
 });
 
-/** Damages the segments that hold a new time. Returns the time, and why its restore was refused. */
-async function restoreDamaged(backup: string, damage: (file: string) => void) {
-  const pointInTime = await nextSecond();
-  const time = Date.parse(pointInTime);
-  // The agent would upload the last segment again.
-  await untilSaved(db, backup, pointInTime);
-  await untilSaved(db, backup, await nextSecond().then(nextSecond));
-  for (const { key, start, end } of await segments())
-    if (timeOf(start.ts) < time && time <= timeOf(end.ts)) damage(`${path}/${key}`);
-  const pids = stack.mongods();
-  const { refusal, differences } = await restoreAndCompare(db, { backup, pointInTime }, {});
-  expect([differences, stack.mongods()]).toEqual([[], pids]);
-  return { time, refusal };
-}
+const endsAtDamage = (range: { endReason?: string }) => range.endReason === RANGE_ENDS.SegmentLost;
 
 test('an altered segment stops no member, and ends the ranges where it is', async () => {
   const receiver = await addReceiver(stack);
@@ -100,27 +87,30 @@ test('an altered segment stops no member, and ends the ranges where it is', asyn
   await backups.take('newer', SNAPSHOT);
   await insert(db, 'shop.before', [1]);
   await untilSaved(db, 'newer', await nextSecond().then(nextSecond));
-  const { time, refusal } = await restoreDamaged('newer', (file) =>
-    writeFileSync(file, readFileSync(file).fill(0, statSync(file).size - 20)),
-  );
-  expect(refusal).toMatch(/is missing or damaged.*restore to an earlier time/);
-  await insert(db, 'shop.after', [1]);
-  await nextBackup(db, time);
-  await backups.condition('Configured');
-  const { restorable } = await backups.untilSummary(
-    (summary) => summary.restorable.at(-1)?.endReason === undefined,
-  );
-  const { to = '', endReason } = restorable.at(-2) ?? {};
-  expect([Date.parse(to) < time, endReason]).toEqual([true, RANGE_ENDS.SegmentLost]);
-  for (const name of [older, 'newer']) {
-    const { problem, restorableUntil } = await backups.finished(name);
-    expect([problem, restorableUntil]).toEqual([undefined, to]);
-  }
-  await stack.until(() => alertsOf(receiver, 'RestorableRangeEnded').length > 0, 'the alert');
-  const restoredAt = Date.now();
-  await stack.run('restore', 'create', 'shop', '--time', to, '--yes');
+  const pointInTime = await archivedTime(db, 'newer');
+  let restoredAt = 0;
+  await whileArchiverRests(db, async () => {
+    for (const file of await segmentsWith(db, path, pointInTime)) alter(file, statSync(file).size - 20);
+    const pids = stack.mongods();
+    const { refusal, differences } = await restoreAndCompare(db, { backup: 'newer', pointInTime }, {});
+    expect([differences, stack.mongods()]).toEqual([[], pids]);
+    expect(refusal).toMatch(/is missing or damaged.*restore to an earlier time/);
+    await insert(db, 'shop.after', [1]);
+    await nextBackup(db, Date.parse(pointInTime));
+    const { restorable } = await backups.untilSummary((summary) => summary.restorable.some(endsAtDamage));
+    const to = restorable.find(endsAtDamage)?.to ?? '';
+    expect(Date.parse(to)).toBeLessThan(Date.parse(pointInTime));
+    for (const name of [older, 'newer']) {
+      const { problem, restorableUntil } = await backups.finished(name);
+      expect([problem, restorableUntil]).toEqual([undefined, to]);
+    }
+    await stack.until(() => alertsOf(receiver, 'RestorableRangeEnded').length > 0, 'the alert');
+    restoredAt = Date.now();
+    await stack.run('restore', 'create', 'shop', '--time', to, '--yes');
+  });
   expect(Object.keys(await contents(db)).sort()).toEqual(['shop.before', 'shop.marks', 'shop.orders']);
-  await nextBackup(db, restoredAt);
+  // The archiver has its copy of the key after an upload, and the next test needs that.
+  await archivedTime(db, await nextBackup(db, restoredAt));
 });
 
 test('a deleted key is put back', async () => {
