@@ -77,7 +77,7 @@ test('a restore first archives the last writes, which can then be restored', asy
   await backups.until(base, ({ rangeEndReason }) => rangeEndReason === 'the database was restored');
 });
 
-const endsAtDamage = (range: { endReason?: string }) => range.endReason === RANGE_ENDS.SegmentLost;
+const endsAtDamage = (range: { endReason?: unknown }) => range.endReason === RANGE_ENDS.SegmentLost;
 
 test('an altered segment stops no member, and ends the ranges where it is', async () => {
   const receiver = await addReceiver(stack);
