@@ -35,7 +35,7 @@ export class OldSet {
   /** `login` is that of a member. */
   async initiate(login: MongoClientOptions, entries: readonly Document[] = []): Promise<this> {
     const ask = (host: string | undefined, command: Document): Promise<Document> => {
-      const options = { directConnection: true, serverSelectionTimeoutMS: 2_000, ...this.#tls, ...login };
+      const options = { directConnection: true, ...this.#tls, ...login };
       const client = new MongoClient(`mongodb://${host}`, options);
       return client
         .db('admin')
