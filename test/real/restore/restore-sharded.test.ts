@@ -52,13 +52,23 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
+async function untilBalancer(target: Database, mode: 'full' | 'off'): Promise<void> {
+  await expect
+    .poll(() => target.command({ balancerStatus: 1 }), { timeout: stack.patience, interval: 250 })
+    .toMatchObject({ mode });
+}
+
+/** Returns once PBM has stopped the balancer, which the next restore must not take for the user's setting. */
+async function startBackup(name: string): Promise<void> {
+  await new Backups(db).request(name);
+  await untilBalancer(db, 'off');
+}
+
 async function expectCluster(target: Database, data: object): Promise<void> {
   expect(await contents(target)).toEqual(data);
   expect((await target.command({ checkMetadataConsistency: 1 }))['cursor'].firstBatch).toEqual([]);
   // PBM stops the balancer during the base backup that follows a restore, and starts it again only if it was on.
-  await expect
-    .poll(() => target.command({ balancerStatus: 1 }), { timeout: stack.patience, interval: 250 })
-    .toMatchObject({ mode: 'full' });
+  await untilBalancer(target, 'full');
   // Every shard has its own copy of the system users.
   for (const reply of await target.commandOnEach({ ping: 1 })) expect(reply).toMatchObject({ ok: 1 });
 }
@@ -70,6 +80,7 @@ test('A12.1 a full restore restarts the routers and removes collections that wer
   }
   const router = await db.member({ role: 'router' });
   const pid = db.pidOf(router);
+  await startBackup('during-full');
   await restore(db, 'full', { backup: 'first' });
   expect(db.pidOf(router)).not.toBe(pid);
   await expectCluster(db, BACKED_UP);
@@ -84,6 +95,7 @@ test('an undo brings back the later collections, and can itself be undone', asyn
     'shop.later': range(100),
     'later.things': range(100),
   });
+  await startBackup('during-redo');
   await restore(db, 'redo', { undo: 'undo' });
   await expectCluster(db, BACKED_UP);
 });
@@ -92,6 +104,7 @@ test('a restore of one sharded collection blocks a writer and leaves the others 
   await insert(db, 'shop.orders', [100, 101, 102, 103]);
   await insert(db, 'shop.stock', [20]);
   const before = await contents(db);
+  await startBackup('during-selected');
   expect(
     await restoreUnderWriter(db, 'selected', { backup: 'first', namespaces: ['shop.orders'] }, 'orders'),
   ).toMatch(/writes blocked/i);

@@ -7,6 +7,7 @@ import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { withMember } from '../../core/state.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { Observed } from '../../core/types.ts';
+import { applyOutcome } from '../../steps.ts';
 import { keptBalancer } from './settings.ts';
 import { preparedDirectory, requestIdOf } from './snapshots/preparation.ts';
 import { newRestore, withRestore } from './state.ts';
@@ -168,7 +169,7 @@ test('every replica set returns to its live data if one shard goes silent in the
   );
 });
 
-test('a restore starts the balancer that an abandoned backup has stopped', () => {
+test('a restore starts the balancer that a running or abandoned backup has stopped', () => {
   const f = new BackupFixture({}, sharded);
   f.add('running', 'Waiting');
   f.perform();
@@ -176,11 +177,27 @@ test('a restore starts the balancer that an abandoned backup has stopped', () =>
   const request = { uid: 'r', name: 'back', source, time: null, namespaces: [], createdAt: f.now };
   const members = f.scene().observed.members;
   f.observed = { members: withBalancerOff(members), restores: [{ ...request, previousData: 'Discard' }] };
-  expect(keptBalancer(f.scene(), request)).toMatchObject({ enabled: false });
+  expect(keptBalancer(f.scene(), request)).toEqual({ enabled: true });
   f.now += MINUTE;
   expect(f.scene().state.backup?.job).toBeNull();
   expect(keptBalancer(f.scene(), request)).toEqual({ enabled: true });
 });
+
+test.each([true, false])(
+  'a backup that begins during the check of a restore leaves the balancer enabled: %s',
+  (enabled) => {
+    const f = new BackupFixture({}, sharded);
+    if (!enabled) f.observed = { members: withBalancerOff(f.scene().observed.members) };
+    f.add('running', 'Waiting');
+    f.perform();
+    const request = { uid: 'r', name: 'back', source: SOURCE, time: null, namespaces: [] };
+    const checking = withRestore(f.state, { active: newRestore(request, f.now) });
+    const step = { kind: 'verifyBackup', restore: 'r', target: 'events', via: 'events-mongos-0' } as const;
+    const result = { restore: { balancer: { enabled: false } } };
+    const checked = applyOutcome(checking, step, 's1', { kind: 'done', result }, f.now);
+    expect(checked.restore?.active?.balancer).toEqual({ enabled });
+  },
+);
 
 test('a report from before a restore started the balancer is not taken for its setting', () => {
   const f = new BackupFixture({}, sharded);

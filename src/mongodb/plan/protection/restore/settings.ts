@@ -21,7 +21,7 @@ import { stateOf } from '../../core/interpret.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { DEFAULT_SETTINGS, type Group, groupsOf, memberHost, wantedMember } from '../../core/topology.ts';
-import type { DesiredMember } from '../../core/types.ts';
+import type { DesiredMember, State } from '../../core/types.ts';
 import { replicaSetMapping } from './source.ts';
 import type { ActiveRestore, BalancerSetting, RestoreSource } from './types.ts';
 
@@ -236,7 +236,7 @@ function userNotes(input: SettingsInput, source: RestoreSource): readonly string
 }
 
 /** The balancer keeps its state, except that a clone does not start one that its source had stopped. */
-const stopsBalancer = ({ state }: SettingsInput, { source }: Pick<Request, 'source'>): boolean =>
+const stopsBalancer = (state: State, { source }: Pick<Request, 'source'>): boolean =>
   awaitsClone(state) && source?.settings?.balancer === false;
 
 /** Undefined if no router reports it. */
@@ -251,14 +251,15 @@ export function reportedBalancer({ all }: SettingsInput): BalancerSetting | unde
 }
 
 /** The state that the balancer gets whatever the routers report, if there is one. */
-export function savedBalancer(
-  input: SettingsInput,
-  request: Pick<Request, 'source'>,
-): BalancerSetting | undefined {
-  const { restore, balancer } = input.state;
+export function savedBalancer(state: State, request: Pick<Request, 'source'>): BalancerSetting | undefined {
+  const { restore, balancer, backup } = state;
   if (restore?.hold?.balancer !== undefined) return restore.hold.balancer;
-  if (stopsBalancer(input, request)) return { enabled: false };
-  if (balancer === null) return undefined;
+  if (stopsBalancer(state, request)) return { enabled: false };
+  if (balancer === null) {
+    // PBM keeps the balancer stopped while it takes a backup.
+    const task = backup?.job?.task;
+    return task?.kind === 'backup' && task.balancerWasOn ? { enabled: true } : undefined;
+  }
   // A rollout or a failed backup has stopped it.
   const { wasEnabled: enabled, autoMerge } = balancer;
   return { enabled, ...(autoMerge !== undefined && { autoMerge }) };
@@ -266,7 +267,7 @@ export function savedBalancer(
 
 /** The state that the balancer gets after a snapshot, whose data may be from a moment at which a rollout or a backup had stopped it. */
 export function keptBalancer(input: PlannerInput, request: Pick<Request, 'source'>): BalancerSetting {
-  const saved = savedBalancer(input, request);
+  const saved = savedBalancer(input.state, request);
   if (saved !== undefined) return saved;
   const { balancerSet } = input.state;
   const recent = balancerSet !== undefined && input.now - balancerSet.at < BALANCER_PROPAGATION;
@@ -300,10 +301,11 @@ export function settingsNotes(
       `backup ${source.name} has no record of its settings, so its ${logical ? 'cluster parameters, ' : ''}replica set settings and server options are not restored`,
       ...concernNotes(input, restore),
     ];
+  const balancerAfterwards = balancer ?? savedBalancer(input.state, restore) ?? reportedBalancer(input);
   return [
     ...dataGroups(input).flatMap((group) => replicaSetNotes(input, restore, group)),
     ...concernNotes(input, restore),
-    ...balancerNotes(input, restore, (balancer ?? reportedBalancer(input))?.enabled),
+    ...balancerNotes(input, restore, balancerAfterwards?.enabled),
     ...userNotes(input, source),
   ];
 }

@@ -1,6 +1,6 @@
 import { DAY, type Millis } from '../../../../base/units.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
-import type { StepOf } from '../../core/decisions.ts';
+import type { StepOf, StepResult } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import {
@@ -14,6 +14,7 @@ import {
 import type { State } from '../../core/types.ts';
 import { DATA_STEPS, withUsersReset } from './dataSteps.ts';
 import { restoreObstacle } from './queue.ts';
+import { savedBalancer } from './settings.ts';
 import { preparationOf } from './snapshots/preparation.ts';
 import { openTasks } from './stages.ts';
 import { newRestore, withActive, withRestore } from './state.ts';
@@ -54,17 +55,20 @@ const TASK: StepDefinition<StageStep> = {
   onSuccess: complete,
 };
 
-/** Its result is added to the active restore. */
-const REPORTING_TASK: StepDefinition<StageStep> = {
-  ...TASK,
-  onSuccess: (state, step, { restore: { warnings = [], ...found } = {} }) =>
-    withActive(complete(state, step), {
-      ...found,
-      ...(warnings.length > 0 && {
-        warnings: [...new Set([...(state.restore?.active?.warnings ?? []), ...warnings])],
-      }),
-    }),
-};
+/** Adds a step's result to the active restore. */
+function addResult(state: State, step: StageStep, result: StepResult): State {
+  const { warnings = [], ...found } = result.restore ?? {};
+  const active = state.restore?.active;
+  // A backup that began while the step ran may have stopped the balancer before the step read it.
+  const balancer = found.balancer && active && savedBalancer(state, active);
+  return withActive(complete(state, step), {
+    ...found,
+    ...(balancer && { balancer }),
+    ...(warnings.length > 0 && { warnings: [...new Set([...(active?.warnings ?? []), ...warnings])] }),
+  });
+}
+
+const REPORTING_TASK: StepDefinition<StageStep> = { ...TASK, onSuccess: addResult };
 
 const JOB: StepDefinition<StageStep> = {
   ...TASK,

@@ -88,7 +88,7 @@ export async function verifyBackup(work: Work, via: string, restore: ActiveResto
   };
   if (work.desired.sharded === null || failure !== undefined) return done({ restore: found });
   const known =
-    savedBalancer(inputOf(work), restore) ??
+    savedBalancer(work.state, restore) ??
     (workingRouter(inputOf(work).all) === null ? { enabled: work.state.balancerSet?.on ?? true } : null);
   return done({ restore: { ...found, balancer: known ?? (await readBalancer(work, via)) } });
 }
