@@ -219,6 +219,15 @@ test('A14.1 A14.3 deletion stops pbm-agent, waits for restores, and visits only 
   expect(f.steps().map(({ kind }) => kind)).not.toContain('purgeBackups');
 });
 
+test('a deletion while PBM is first configured removes what PBM has written to the storage', () => {
+  const f = new BackupFixture();
+  f.state = withBackup(f.state, { used: [], applied: null });
+  expect(f.perform()).toMatchObject([{ task: { kind: 'configure' } }]);
+  f.desired = { ...f.desired, deleting: { keepVolumes: false } };
+  expect(f.perform()).toMatchObject(Array(3).fill({ kind: 'pbmGoal', run: false }));
+  expect(f.perform()).toEqual([{ kind: 'purgeBackups', storage: 'main' }]);
+});
+
 test.each([
   ['AgentNotConnected', 'start the agent of a host that can reach the storage'],
   ['Internal', 'repair the storage'],

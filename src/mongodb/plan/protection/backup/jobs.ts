@@ -120,7 +120,7 @@ function endJob(before: State, job: RunningJob, report: JobReport, now: Millis):
   const idle = withBackup(before, { job: null });
   return job.task.kind === 'backup'
     ? endBackup(idle, job, job.task, report, now)
-    : METHOD_JOBS.end(idle, job.task, report.state === 'succeeded' ? null : report.message, now);
+    : METHOD_JOBS.end(idle, job.task, report, now);
 }
 
 /** Identifies a job in the journal and in its retries. The parts of a cluster's snapshot are retried separately. */

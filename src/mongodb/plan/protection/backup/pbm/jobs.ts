@@ -1,6 +1,7 @@
 /** Chooses, guards and ends PBM's jobs. */
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
+import type { BackupJobReport } from '../../../../../protocol/backups.ts';
 import type { StepOf } from '../../../core/decisions.ts';
 import { type Refusal, refuse } from '../../../core/guard.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
@@ -111,23 +112,31 @@ function guardJob({ task }: StepOf<typeof JOB_STEP>, input: PlannerInput): Refus
   return needed ? refuse('Stale', `a restore needs backup ${task.name}`) : null;
 }
 
-/** `failure` is the message of a job that did not succeed. */
-function endTask(before: State, task: PbmTask, failure: string | null, now: Millis): State {
-  if (failure !== null) {
+/** PBM writes a file to each storage that it is given. */
+function withInitializedStorage(state: State, task: PbmTask): State {
+  if (task.kind === 'configure') return withUsedStorage(state, task.config.storage);
+  return task.kind === 'addProfile' ? withUsedStorage(state, task.name) : state;
+}
+
+function endTask(
+  idle: State,
+  task: PbmTask,
+  report: Pick<BackupJobReport, 'state' | 'message'>,
+  now: Millis,
+): State {
+  // A cancelled job may have written its file. A storage that has only failed must not block the database's deletion.
+  const before = report.state === 'failed' ? idle : withInitializedStorage(idle, task);
+  if (report.state !== 'succeeded') {
     // A failed job may have changed the config all the same.
     const unsure = task.kind === 'configure' ? withBackup(before, { applied: null }) : before;
-    return withFailure(unsure, FAILED_JOB, pbmTaskTarget(task), 'PbmJobFailed', failure, now);
+    return withFailure(unsure, FAILED_JOB, pbmTaskTarget(task), 'PbmJobFailed', report.message, now);
   }
   const state = withoutRetry(before, FAILED_JOB, pbmTaskTarget(task));
   switch (task.kind) {
     case 'configure':
-      return withBackup(withUsedStorage(state, task.config.storage), {
-        applied: { config: task.config, at: now },
-      });
+      return withBackup(state, { applied: { config: task.config, at: now } });
     case 'addProfile':
-      return withBackup(withUsedStorage(state, task.name), {
-        profiles: { ...backupState(state).profiles, [task.name]: task.revision },
-      });
+      return withBackup(state, { profiles: { ...backupState(state).profiles, [task.name]: task.revision } });
     case 'deletePitr':
       return withBackup(state, { oplogPrunedTo: task.olderThan });
     default:
