@@ -53,7 +53,7 @@ export function memberFacts(seen: MemberReading): Reachable {
     primary: knownPrimary(hello, status),
     peers: hello.initiated ? (status?.peers ?? []) : [],
     config: seen.config,
-    ...(hello.futureClusterTime && { futureClusterTime: hello.futureClusterTime }),
+    ...(status?.futureClusterTime && { futureClusterTime: status.futureClusterTime }),
     ...(status?.tooStale && { tooStale: true }),
     ...(seen.replication === undefined ? {} : { replication: seen.replication }),
     initialSyncPercent: status?.initialSyncPercent ?? null,

@@ -59,3 +59,16 @@ test('a secondary knows the primary from its status, not from an old hello', () 
   expect(knownPrimary(hello, withPeer(8))).toBeNull();
   expect(knownPrimary(hello, null)).toBe('old:1');
 });
+
+test.for([
+  ['11:00:00', undefined],
+  ['12:01:00', undefined],
+  ['12:01:01', '12:02:00'],
+  ['13:00:00', '13:00:00'],
+  ['13:00:59', '13:01:00'],
+])('at noon, a last write at %s gives the future cluster time %s', ([applied, expected]) => {
+  const today = (time?: string) => new Date(`2027-01-01T${time}Z`);
+  const members = [row(0, 1, today(applied), { self: true })];
+  const { futureClusterTime } = readStatus({ myState: 1, date: today('12:00:00'), members });
+  expect(futureClusterTime).toBe(expected && today(expected).getTime());
+});

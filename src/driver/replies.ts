@@ -1,6 +1,6 @@
 /** From the server's replies to facts. Pure. */
 import { BSON, type Document } from 'mongodb';
-import { MINUTE, type Millis, SECOND } from '../base/units.ts';
+import { MINUTE, type Millis } from '../base/units.ts';
 import type { MemberStateName, PeerFacts, ReplSetConfig } from '../protocol/facts.ts';
 
 const STATES: readonly (MemberStateName | undefined)[] = [
@@ -25,7 +25,6 @@ export interface HelloReading {
   readonly writablePrimary: boolean;
   readonly primary: string | null;
   readonly setVersion: number | null;
-  readonly futureClusterTime?: Millis;
 }
 
 /** A standalone answers without any replica-set part: `initiated` null. A removed member names its set but lists no hosts. */
@@ -38,14 +37,7 @@ export function readHello(reply: Document): HelloReading {
     writablePrimary: reply['isWritablePrimary'] === true,
     primary: textOf(reply['primary']),
     setVersion: typeof reply['setVersion'] === 'number' ? reply['setVersion'] : null,
-    ...futureClusterTime(reply),
   };
-}
-
-/** The cluster time never goes back, so it stays in the future after a clock was ahead. */
-function futureClusterTime(reply: Document): Pick<HelloReading, 'futureClusterTime'> {
-  const clusterTime = Number(reply['$clusterTime']?.clusterTime?.t) * SECOND;
-  return clusterTime - Number(reply['localTime']) > MINUTE ? { futureClusterTime: clusterTime } : {};
 }
 
 function stateFromHello(reply: Document, setName: string | null): MemberStateName | null {
@@ -64,6 +56,7 @@ export interface StatusReading {
   readonly configVersion: number | null;
   readonly tooStale?: true;
   readonly appliedTerm?: number;
+  readonly futureClusterTime?: Millis;
   /** Time of its newest write, while it sees no primary. */
   readonly lastAppliedAt: Millis | null;
 }
@@ -74,15 +67,19 @@ export function readStatus(reply: Document): StatusReading {
   const ahead = primary ? optimeMillis(primary) : null;
   const self = members.find((member) => member['self'] === true);
   const appliedTerm = Number(self?.['optime']?.t);
+  const appliedAt = self ? optimeMillis(self) : null;
+  // The cluster time never goes back, so writes stay in the future after a clock was ahead.
+  const isInFuture = appliedAt !== null && appliedAt - Number(reply['date']) > MINUTE;
   return {
     state: STATES[Number(reply['myState'])] ?? null,
     term: typeof reply['term'] === 'number' ? reply['term'] : null,
     peers: members.map((member) => readPeer(member, ahead)),
     ...(reply['tooStale'] === true && { tooStale: true }),
     ...(appliedTerm > 0 && { appliedTerm }),
+    ...(isInFuture && { futureClusterTime: Math.ceil(appliedAt / MINUTE) * MINUTE }),
     initialSyncPercent: percentOf(reply['initialSyncStatus']),
     configVersion: typeof self?.['configVersion'] === 'number' ? self['configVersion'] : null,
-    lastAppliedAt: primary === undefined && self !== undefined ? optimeMillis(self) : null,
+    lastAppliedAt: primary === undefined ? appliedAt : null,
   };
 }
 

@@ -217,7 +217,7 @@ export const databaseFacts = union('kind', {
     appliedTerm: number.exactOptional(),
     /** The oplog has no entry before this time. Read on a primary, and rounded down so that it seldom changes. */
     oplogStart: number.exactOptional(),
-    /** The cluster time, while it is more than a minute ahead of the host's clock. */
+    /** The cluster time, while it is more than a minute ahead of the host's clock. Rounded up so that it seldom changes. */
     futureClusterTime: number.exactOptional(),
     /** No sync source has the oplog entries that this member needs. */
     tooStale: unchecked<true>(),

@@ -1,7 +1,9 @@
 /** One driver client stays connected while its database is restored, deleted and created again at the same address. */
 import { writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Binary, type ClientSession, Long, MongoClient, Timestamp } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { STATUS_CAP } from '../../../src/agent/core/limits.ts';
 import { HOUR, SECOND } from '../../../src/base/units.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
@@ -121,8 +123,8 @@ test('the status asks for a restart if a clock was ahead, and the new database l
   const session = client.startSession();
   await write(6, { session });
   expect(session.clusterTime?.clusterTime.t).toBeGreaterThan((Date.now() + HOUR / 2) / SECOND);
-  // An agent hears from an idle member every ten seconds, and at once after an election.
-  await db.operate({ type: 'Restart' });
+  // Nothing shows when the agent has read the member's status again.
+  await sleep(2 * STATUS_CAP);
   await deleteDatabase();
   await db.change({});
   await userIsReady();

@@ -125,6 +125,8 @@ test('the status names a cluster time in the future that the members no longer h
   const f = new Fixture();
   f.report({ futureClusterTime: NOW + HOUR });
   expect(f.warnings).toBe('');
+  f.report({ term: null });
+  expect(f.warnings).toBe('');
   f.report({});
   expect(f.warnings).toContain('may refuse their cluster time until 2027-01-01T01:00:00Z');
   f.now += HOUR;

@@ -18,7 +18,7 @@ import {
 import { awaitsClone, isSwitchingData } from '../../core/activity/restore.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { guardPrimary } from '../../core/guard.ts';
-import { type MemberView, primaryOf } from '../../core/interpret.ts';
+import { type MemberView, primaryOf, primaryReportOf } from '../../core/interpret.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import {
   act,
@@ -37,7 +37,6 @@ import {
   type StepTable,
 } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
-import { hasPrimaries } from './members.ts';
 import type { TermStep } from './types.ts';
 
 /** More elections than a lost majority can have held, and too few to be taken for a restore in the oplog. */
@@ -166,8 +165,8 @@ export const TERM_STEPS: StepTable<TermStep> = {
 
 /** Belay cannot see whether the applications have been restarted. */
 const WARNING_PERIOD: Millis = DAY;
-/** Members stop reporting a cluster time a minute before their clock reaches it. */
-const LEAST_LEAD: Millis = 2 * MINUTE;
+/** Members stop reporting a rounded cluster time up to two minutes before their clock reaches it. */
+const LEAST_LEAD: Millis = 3 * MINUTE;
 
 const reportedClusterTime = (all: readonly MemberView[]): Millis =>
   Math.max(0, ...all.map(({ database }) => database?.futureClusterTime ?? 0));
@@ -185,7 +184,9 @@ export function trackClusterTime({ state, all }: PlannerInput): State {
 function hasLostClusterTime(input: PlannerInput): boolean {
   const { futureClusterTime = 0 } = input.state.clients ?? {};
   const isReported = reportedClusterTime(input.all) >= futureClusterTime;
-  return futureClusterTime - input.now > LEAST_LEAD && !isReported && hasPrimaries(input);
+  if (isReported || futureClusterTime - input.now <= LEAST_LEAD) return false;
+  // A primary has no term until its agent has read its status, which also has the cluster time.
+  return input.state.replicaSets.every(({ name }) => primaryReportOf(viewsOfSet(input, name))?.term != null);
 }
 
 function restartCauses(input: PlannerInput): readonly string[] {
