@@ -4,12 +4,11 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Document, MongoClient } from 'mongodb';
+import { type Document, type MongoClient, MongoServerError } from 'mongodb';
 import type { Position } from '../../../../backup/archive/layout.ts';
 import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
 import { succeeds } from '../../../../base/attempt.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
-import { codeOf } from '../../../../driver/command.ts';
 import { appendNote } from './notes.ts';
 import { position } from './source.ts';
 
@@ -21,7 +20,6 @@ const COMMAND_LIMIT: Millis = 5 * SECOND;
 /** A member cannot be frozen while it stands for election. */
 const ATTEMPTS = 10;
 const ATTEMPT_PAUSE: Millis = 300;
-const NOT_WRITABLE_PRIMARY = 10107;
 const [PRIMARY, SECONDARY] = [1, 2];
 
 export interface StoppedWrites {
@@ -73,10 +71,14 @@ export async function stopWritesAtOnce(client: MongoClient): Promise<StoppedWrit
 const requestStepDown = (client: MongoClient, seconds: number, force: boolean): Promise<Document> =>
   run(client, { replSetStepDown: UNELECTABLE_SECONDS, secondaryCatchUpPeriodSecs: seconds, force }, seconds);
 
+/**
+ * Ignores the server's refusal, because the last writes must be uploaded anyway. A primary that loses its majority steps down
+ * by itself, and the error depends on how far that has got.
+ */
 async function forceStepDown(client: MongoClient, catchUpSeconds: number): Promise<void> {
   await requestStepDown(client, catchUpSeconds, true).catch((error: unknown) => {
-    // It may have lost its majority meanwhile.
-    if (codeOf(error) !== NOT_WRITABLE_PRIMARY) throw error;
+    if (!(error instanceof MongoServerError)) throw error;
+    return sleep(ATTEMPT_PAUSE);
   });
 }
 

@@ -1,0 +1,31 @@
+import { type Document, type MongoClient, MongoServerError, Timestamp } from 'mongodb';
+import { expect, test } from 'vitest';
+import { stopWrites, stopWritesAtOnce } from './stopWrites.ts';
+
+const opTime = (i: number) => ({ ts: new Timestamp({ t: 0, i }), t: 1 });
+
+/** Its secondaries cannot be elected, and it loses its majority during the forced stepdown. */
+function primaryFailingWith(code: number): MongoClient {
+  const status = {
+    myState: 1,
+    members: [{ state: 2 }],
+    optimes: { lastCommittedOpTime: opTime(7), appliedOpTime: opTime(8) },
+  };
+  const command = async ({ replSetStepDown, force }: Document) => {
+    if (force) status.myState = 2;
+    if (replSetStepDown) throw new MongoServerError({ code: force ? code : 262 });
+    return status;
+  };
+  return { db: () => ({ command }) } as unknown as MongoClient;
+}
+
+test.concurrent.for([
+  ['PrimarySteppedDown', 189],
+  ['NotWritablePrimary', 10107],
+  ['ConflictingOperationInProgress', 117],
+  ['InterruptedDueToReplStateChange', 11602],
+] as const)('the committed writes are uploaded after a stepdown fails with %s', async ([, code]) => {
+  const expected = { primary: 'this member', until: { ts: 7n, term: 1n } };
+  expect(await stopWrites(primaryFailingWith(code), { asPrimary: 0, asSecondary: 0 })).toEqual(expected);
+  expect(await stopWritesAtOnce(primaryFailingWith(code))).toEqual(expected);
+});
