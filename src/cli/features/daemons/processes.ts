@@ -1,6 +1,7 @@
 /** `belay server` and `belay agent`. Logs go to stderr as JSON lines. */
 
 import os from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { LocalAgent } from '../../../agent/agent.ts';
 import {
   type NetworkFlags,
@@ -88,6 +89,8 @@ export interface AgentFlags extends InstallFlags, NetworkFlags {
   readonly label: readonly string[];
 }
 
+/** Two signals that are sent together can reach different threads, so a busy process often sees SIGTERM before SIGUSR2. */
+const SIGNAL_REORDERING: Millis = 200;
 /** Covers the stepdown and the last upload. The service manager waits for a member that takes longer to shut down. */
 const MEMBERS_STOP_LIMIT: Millis = 90 * SECOND;
 
@@ -125,6 +128,7 @@ export async function agent(options: AgentFlags): Promise<void> {
     }),
   );
   await untilSignal().stopped;
+  await sleep(SIGNAL_REORDERING);
   if (isMachineStopping) await stopArchivingMembers(running);
   await shutDown(running);
 }
