@@ -238,7 +238,10 @@ export class Member {
   }
 
   async #beforeMongodStops(): Promise<void> {
-    await this.monitoring.diagnostics.beforeShutdown();
+    const isConnected = this.process.observer.client !== null;
+    // The repair of an unresponsive member must not wait. A terminating pod does wait, because its volume may be deleted with it.
+    if (!isConnected && !this.#stopsUncoordinated) return;
+    if (isConnected) await this.monitoring.diagnostics.beforeShutdown();
     const config = this.process.running;
     // Data that a restore has replaced elsewhere does not continue the archive.
     if (config === null || this.#identity.refusal !== null) return;

@@ -22,7 +22,7 @@ export interface ProcessHooks {
   readonly answered: () => void;
   readonly identified: (replicaSetId: string) => void;
   readonly databaseChanged: () => void;
-  /** Awaited before an orderly stop of a mongod that accepts the agent's login. */
+  /** Awaited before an orderly stop of a mongod. */
   readonly beforeMongodStops: () => Promise<void>;
   /** Shuts down a process whose data directory is being replaced. Returns undefined for any other. */
   readonly shutDownOutgoing: () => Promise<void> | undefined;
@@ -61,8 +61,7 @@ export class MemberProcess {
           ? (this.shutdownTimeoutMillis ?? DEFAULT_TIMING.shutdownTimeout)
           : null,
       extendsShutdown: () => this.shutdownTimeoutMillis === undefined && this.work.facts !== undefined,
-      beforeShutdown: () =>
-        isMongod() && this.observer.client !== null ? hooks.beforeMongodStops() : undefined,
+      beforeShutdown: () => (isMongod() ? hooks.beforeMongodStops() : undefined),
       beforeRestart: () => hooks.shutDownOutgoing() ?? this.redirectSecondaries(),
       beforeStop: async () => hooks.shutDownOutgoing(),
     });

@@ -84,6 +84,28 @@ test('the agent archives the last writes and stops the member only if the machin
   await backups.condition('Configured');
 });
 
+test.for([
+  ['just before the shutdown', false],
+  ['until the agent has lost its connection', true],
+] as const)('the last write of a member that stalls %s is archived', async ([_id, isNoticed]) => {
+  const path = (await backups.finished(base)).destination ?? '';
+  const agent = stack.agents.get('local')!;
+  const pid = stack.mongods()[0]!;
+  await db.withClient((client) => client.db('live').collection<{ _id: string }>('writes').insertOne({ _id }));
+  process.kill(pid, 'SIGSTOP');
+  if (isNoticed) await backups.untilDatabase(({ phase }) => phase !== 'Ready');
+  // A busy agent often sees the signals in this order.
+  agent.kill('SIGTERM');
+  await sleep(5);
+  agent.kill('SIGUSR2');
+  await Promise.all([once(agent, 'exit'), sleep(9_000).then(() => process.kill(pid, 'SIGCONT'))]);
+  expect.soft(await archivedWrites({ type: 'filesystem', path }, 'shop')).toContain(_id);
+  await stack.startAgent('local');
+  await db.ready();
+  await backups.condition('Configured');
+  await db.withClient((client) => client.db('live').dropCollection('writes'));
+});
+
 test('the command that a deletion prints brings back the spec, the users and the last write', async () => {
   const { spec } = (await stack.object('mongodb', 'shop'))!;
   const file = `${stack.dir}/shop.yaml`;

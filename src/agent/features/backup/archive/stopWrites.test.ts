@@ -16,7 +16,8 @@ function primaryFailingWith(code: number): MongoClient {
     if (replSetStepDown) throw new MongoServerError({ code: force ? code : 262 });
     return status;
   };
-  return { db: () => ({ command }) } as unknown as MongoClient;
+  const client = { db: () => ({ command }), connect: async (): Promise<unknown> => client };
+  return client as unknown as MongoClient;
 }
 
 test.concurrent.for([

@@ -4,11 +4,13 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Document, type MongoClient, MongoServerError } from 'mongodb';
+import type { Document, MongoClient } from 'mongodb';
 import type { Position } from '../../../../backup/archive/layout.ts';
 import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
 import { succeeds } from '../../../../base/attempt.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
+import { retry } from '../../../../system/retry.ts';
+import { isTimeout } from '../../../core/database/mongo.ts';
 import { appendNote } from './notes.ts';
 import { position } from './source.ts';
 
@@ -17,6 +19,8 @@ const UNELECTABLE_SECONDS = 90;
 const CATCH_UP_SECONDS = 10;
 const FORCED_CATCH_UP_SECONDS = 2;
 const COMMAND_LIMIT: Millis = 5 * SECOND;
+/** How long to wait for a member that has not answered a command in time. */
+const STALL_LIMIT: Millis = 15 * SECOND;
 /** A member cannot be frozen while it stands for election. */
 const ATTEMPTS = 10;
 const ATTEMPT_PAUSE: Millis = 300;
@@ -38,6 +42,12 @@ export interface Delays {
 const run = (client: MongoClient, command: Document, extraSeconds = 0): Promise<Document> =>
   client.db('admin').command(command, { timeoutMS: COMMAND_LIMIT + extraSeconds * SECOND });
 
+/** Connects explicitly, because the driver does not do so again after its first attempt has failed. */
+const readStatus = (client: MongoClient): Promise<Document> =>
+  retry({ limit: STALL_LIMIT, pause: ATTEMPT_PAUSE, isTemporary: isTimeout }, async () =>
+    run(await client.connect(), { replSetGetStatus: 1 }),
+  );
+
 const hasMemberIn = (status: Document, state: number): boolean =>
   status['members'].some((member: Document) => !member['self'] && member['state'] === state);
 
@@ -46,7 +56,7 @@ export async function stopWrites(client: MongoClient, delays: Delays): Promise<S
   let wasPrimary = false;
   let majorityHasAll = false;
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const status = await run(client, { replSetGetStatus: 1 });
+    const status = await readStatus(client);
     if (status['myState'] === PRIMARY) {
       if (!wasPrimary) await sleep(delays.asPrimary);
       if (delays.asPrimary > 0) await endLastSecond(client);
@@ -63,7 +73,7 @@ export async function stopWrites(client: MongoClient, delays: Delays): Promise<S
 
 /** Does not wait for the secondaries, which are stopping too. */
 export async function stopWritesAtOnce(client: MongoClient): Promise<StoppedWrites> {
-  const wasPrimary = (await run(client, { replSetGetStatus: 1 }))['myState'] === PRIMARY;
+  const wasPrimary = (await readStatus(client))['myState'] === PRIMARY;
   if (wasPrimary) await forceStepDown(client, 0);
   return describeEnd(client, wasPrimary, false);
 }
@@ -72,14 +82,11 @@ const requestStepDown = (client: MongoClient, seconds: number, force: boolean): 
   run(client, { replSetStepDown: UNELECTABLE_SECONDS, secondaryCatchUpPeriodSecs: seconds, force }, seconds);
 
 /**
- * Ignores the server's refusal, because the last writes must be uploaded anyway. A primary that loses its majority steps down
+ * Ignores a refusal or a time-out, because the last writes must be uploaded anyway. A primary that loses its majority steps down
  * by itself, and the error depends on how far that has got.
  */
 async function forceStepDown(client: MongoClient, catchUpSeconds: number): Promise<void> {
-  await requestStepDown(client, catchUpSeconds, true).catch((error: unknown) => {
-    if (!(error instanceof MongoServerError)) throw error;
-    return sleep(ATTEMPT_PAUSE);
-  });
+  await requestStepDown(client, catchUpSeconds, true).catch(() => sleep(ATTEMPT_PAUSE));
 }
 
 /** Returns whether a majority has all of the member's entries. */
@@ -98,7 +105,7 @@ async function describeEnd(
   wasPrimary: boolean,
   majorityHasAll: boolean,
 ): Promise<StoppedWrites> {
-  const status = await run(client, { replSetGetStatus: 1 });
+  const status = await readStatus(client);
   const primary = wasPrimary ? 'this member' : hasMemberIn(status, PRIMARY) ? 'another member' : 'none';
   const { appliedOpTime, lastCommittedOpTime } = status['optimes'];
   const isOnlyVoter = wasPrimary && status['votingMembersCount'] === 1;
