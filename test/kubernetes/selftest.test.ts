@@ -30,7 +30,8 @@ test.skipIf(ownCluster() === undefined)(
       );
       for (const kind of ['mongodb', 'backups', 'restores', 'operations'])
         expect(await belay.cli('get', kind, '-n', belay.namespace, '-o', 'name')).toBe('');
-      expect(await s3.keys()).toEqual([]);
+      // A check of the storage may be under way.
+      await expect.poll(() => s3.keys(), { timeout: 30_000 }).toEqual([]);
     };
     const commands = clusterCommands('docs/tasks/selftest.md');
     const logs = commands.findIndex(({ text }) => text.includes(' logs '));

@@ -132,3 +132,8 @@ export function tryRestic(tools: ResticTools, storage: S3Storage): Promise<Resti
     untested('it is being installed, or is still running'),
   );
 }
+
+/** Waits a limited time for the running trials. Call before the process ends, because nothing else deletes their files. */
+export async function finishResticTrials(): Promise<void> {
+  await bounded(systemClock, Promise.all(trials.values()), TRIAL_WAIT).catch(() => {});
+}

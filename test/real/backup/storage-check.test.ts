@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { knowsRegion } from '../../../src/backup/stored/check.ts';
 import { runStorageCommand } from '../../../src/backup/stored/run.ts';
@@ -29,8 +30,10 @@ let stack: Stack;
 let endpointUrl: string;
 let denies: (request: IncomingMessage) => boolean;
 let region: string;
+let delay: (request: IncomingMessage) => Promise<void>;
 
-const proxy = createServer((incoming, response) => {
+const proxy = createServer(async (incoming, response) => {
+  await delay(incoming);
   const refuse = (status: number, code: string): unknown =>
     response
       .writeHead(status, { 'x-amz-bucket-region': region })
@@ -55,7 +58,7 @@ beforeAll(async () => {
   endpointUrl = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 });
 beforeEach(() => {
-  [denies, region] = [() => false, 'us-east-1'];
+  [denies, region, delay] = [() => false, 'us-east-1', async () => {}];
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close(), proxy.close()]));
 
@@ -110,6 +113,20 @@ test('a bucket that only restic cannot use fails, and the trial leaves nothing b
   await applyS3Storage(stack, s3, 'policy', fields);
   await withReason('policy', 'Accessible');
   expect(await s3.keys('policy/')).toEqual([]);
+});
+
+test('an agent that is stopped during the trial first deletes its files', async () => {
+  const agent = stack.agents.get('local')!;
+  const exited = once(agent, 'exit');
+  delay = async ({ method, url = '' }) => {
+    if (method !== 'DELETE' || !url.includes('/restic/') || agent.killed) return;
+    agent.kill('SIGTERM');
+    await sleep(7_000);
+  };
+  await applyS3Storage(stack, s3, 'stopped', { ...ENCRYPTION, endpointUrl, prefix: 'stopped' });
+  await exited;
+  expect.soft(await s3.keys('stopped/')).toEqual([]);
+  await stack.startAgent('local');
 });
 
 test("restic's regions are read from its executable", async () => {
