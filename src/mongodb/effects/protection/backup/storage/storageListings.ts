@@ -49,8 +49,8 @@ function lossesIn({ missing, findings }: Listing): readonly string[] {
 function record(folder: Folder, last: Listing, state: Folder['state']): void {
   const known = new Set(folder.last && lossesIn(folder.last));
   const losses = lossesIn(last);
-  const doubled = losses.length > 0 ? Math.min(2 * folder.interval, CHECK_INTERVAL) : CHECK_INTERVAL;
-  const interval = losses.some((uid) => !known.has(uid)) ? INTERVAL_AFTER_LOSS : doubled;
+  const withoutNewLoss = losses.length > 0 ? folder.interval : CHECK_INTERVAL;
+  const interval = losses.some((uid) => !known.has(uid)) ? INTERVAL_AFTER_LOSS : withoutNewLoss;
   Object.assign(folder, { last, state, interval });
 }
 
@@ -79,7 +79,10 @@ export class FolderListings {
     const retry = folder.state === 'idle' && folder.last?.failure !== undefined;
     const changed = folder.inputs !== inputs && !postpone;
     Object.assign(folder, { inputs: postpone ? '' : inputs, state: 'idle' });
-    if (!retry && !changed && Math.abs(now - folder.at) < folder.interval) return folder.last;
+    const isDue = Math.abs(now - folder.at) >= folder.interval;
+    if (!retry && !changed && !isDue) return folder.last;
+    // Only a periodic listing doubles the interval, because a loss causes several changes within seconds.
+    if (isDue) folder.interval = Math.min(2 * folder.interval, CHECK_INTERVAL);
     Object.assign(folder, { at: now, state: 'running' });
     const running = list();
     await within(this.#clock, wait, name, running).then(
