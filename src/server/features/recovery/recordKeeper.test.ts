@@ -20,7 +20,7 @@ import { RecordKeeper } from './recordKeeper.ts';
 const APP_PASSWORD = namedSecret('default', 'app', 'password');
 const STORAGE_PASSWORD = namedSecret('default', 'key', 'password');
 
-test('the record follows a password, survives a mistyped one, reports a failure, and is repaired', async () => {
+test('the record precedes the first backup, follows a password, survives a mistyped one, reports a failure, and is repaired', async () => {
   const api = await makeApi();
   const path = mkdtempSync(join(tmpdir(), 'belay-record-'));
   onTestFinished(() => api.close().then(() => rmSync(path, { recursive: true })));
@@ -57,7 +57,7 @@ test('the record follows a password, survives a mistyped one, reports a failure,
   const backup = {
     metadata: { namespace: 'default' },
     spec: { mongodbResourceRef: { name: 'orders' } },
-    status: { state: 'Succeeded', storage: 'main', prefix: backupPrefix },
+    status: { state: 'Running', storage: 'main', prefix: backupPrefix },
   };
   const informer = {
     get: () => storageObject,
@@ -81,6 +81,7 @@ test('the record follows a password, survives a mistyped one, reports a failure,
   const POLL = { timeout: MINUTE / 2 };
 
   await expect.poll(stored, POLL).toMatchObject({ secrets: { 'app/password': 'first' } });
+  backup.status.state = 'Succeeded';
   const decrypter = new Decrypter();
   decrypter.addPassphrase('right');
   const text = await decrypter.decrypt(readFileSync(join(path, 'database.json.age')), 'text');

@@ -34,6 +34,8 @@ const RETRY_INTERVAL: Millis = waitingPeriod(30 * SECOND);
 const CHECK_INTERVAL: Millis = 6 * HOUR;
 /** These pass, or the status already reports them. */
 const QUIET_FAILURES = ['AgentNotConnected', 'NotReady', 'SecretMissing'];
+/** The record is written while the first backup runs, so that it exists when that backup becomes restorable. */
+const STATES_WITH_RECORD = ['Running', 'Succeeded'];
 
 type Database = StoredObject<'MongoDB'>;
 
@@ -182,7 +184,7 @@ export class RecordKeeper {
       .backupsNaming(database.metadata)
       .filter((backup) => isBackupOf(backup, database))
       .flatMap(({ status }) =>
-        status?.storage === name && status.state === 'Succeeded' ? status.prefix : [],
+        status?.storage === name && STATES_WITH_RECORD.includes(status.state ?? '') ? status.prefix : [],
       );
     if (storage === null || passwordSecret === null || directories.length === 0) return true;
     const state = await stateOf(this.#deps, desiredFrom(database));
