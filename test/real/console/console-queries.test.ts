@@ -93,11 +93,13 @@ test('the log is searched within a time range, and a line opens to all its attri
   await check('logs');
   await page.getByLabel('Period').selectOption('Time range');
   await page.getByLabel('Filter').fill('waiting for connections');
-  await sees('Waiting for connections', log);
+  // A filter applies after a short pause. Without it, the log has these lines too, but does not end with them.
+  const lastLine = log.locator('details').last();
+  await sees('Waiting for connections', lastLine);
   await page.getByLabel('Filter').fill('"email"');
   await page.getByLabel('Kind of lines').selectOption('Slow queries');
-  await sees('ns=shop.orders plan=COLLSCAN examined=40000', log);
-  await log.locator('summary').last().click();
+  await sees('ns=shop.orders plan=COLLSCAN examined=40000', lastLine);
+  await lastLine.locator('summary').click();
   await sees('docsExamined=40000', log);
   await check('logs-range');
   await page.getByLabel('To (UTC)').fill(new Date(Date.now() - 1_800_000).toISOString().slice(0, 16));
