@@ -24,7 +24,9 @@ describe.skipIf(ownCluster() === undefined)('a deleted namespace that has the re
 
   test('the earlier data outlasts three more scheduled backups', async () => {
     await Promise.all([plain.scheduledBackups(3), sourced.scheduledBackups(3)]);
-    await Promise.all([plain.followAdvice(), sourced.restoreEarlierTime()]);
+    // The schedule keeps only two snapshots, so the saved time may have expired while the old database ran.
+    const time = await sourced.recoveredTime();
+    await Promise.all([plain.followAdvice(), sourced.restoreEarlierTime(time)]);
     expect(await site.release.cli('events', '--limit=500', '-n', site.team.namespace)).toMatch(
       /BackupExpired.*retention deletes backup \w+-(often|base)/,
     );

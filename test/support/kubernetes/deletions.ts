@@ -191,10 +191,16 @@ class Database {
     await until(`${count} scheduled backups of ${this.#name}`, counted, 480_000);
   }
 
-  /** Restores the time that the status offered before the last deletion. */
-  async restoreEarlierTime(): Promise<void> {
+  /** The time to which `dataSource` has restored the database. */
+  async recoveredTime(): Promise<string> {
+    type Recovered = { status: { dataSource: { pointInTime: string } } };
+    return (await this.#team.get<Recovered>(`mdb/${this.#name}`)).status.dataSource.pointInTime;
+  }
+
+  /** Restores a time that has the saved writes, by default the one that the status offered for them. */
+  async restoreEarlierTime(time?: string): Promise<void> {
     const saved = this.#saved.at(-1);
-    const spec = { mongodbResourceRef: { name: this.#name }, pointInTime: saved?.pointInTime };
+    const spec = { mongodbResourceRef: { name: this.#name }, pointInTime: time ?? saved?.pointInTime };
     await this.#team.apply(resource('Restore', this.#name, spec));
     await this.#team.phase(`restores.belay.dev/${this.#name}`, 'Succeeded');
     await this.#expect(saved);
