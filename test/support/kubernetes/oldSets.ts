@@ -131,6 +131,8 @@ const container = (name: string, script: string, mounts: Document, fields: Docum
   name,
   image: setting('BELAY_TEST_IMAGE'),
   command: ['sh', '-c', script],
+  // A pod without a request gets almost no CPU time on a busy node.
+  resources: { requests: { cpu: '20m' } },
   volumeMounts: Object.entries(mounts).map(([name, mountPath]) => ({ name, mountPath })),
   ...fields,
 });
