@@ -23,6 +23,9 @@ test.skipIf(ownCluster() === undefined)(
     const shell = new Shell(belay.namespace);
     onTestFinished(() => shell.remove());
     await belay.apply(...snapshotStorage(s3, 's3'));
+    // This quota refuses every pod that has no resource requests.
+    await belay.kubectl('create', 'quota', 'requests', '--hard=cpu=4,memory=16Gi');
+    await belay.kubectl('wait', 'quota/requests', '--for=jsonpath={.status.used.cpu}', '--timeout=5m');
 
     const expectNothingLeft = async (): Promise<void> => {
       expect(await belay.kubectl('get', 'mdb,statefulsets,pods,pvc', '-o', 'name')).not.toMatch(
