@@ -1,7 +1,7 @@
 /** The agent of one host: all its members, its operations, and the channel to the control planes. */
 
 import { delimiter } from 'node:path';
-import { finishResticTrials } from '../backup/stored/check.ts';
+import { finishStorageChecks } from '../backup/stored/check.ts';
 import { runStorageCommand } from '../backup/stored/run.ts';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
@@ -543,7 +543,7 @@ class Agent implements LocalAgent {
     if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
     await Promise.all(members.map((member) => member.close()));
     await this.#routes.close(options.stopMembers === true);
-    await finishResticTrials();
+    await finishStorageChecks();
     this.#release();
   }
 }

@@ -31,6 +31,14 @@ const TRIAL_KEPT: Readonly<Record<ResticTrial['state'], Millis>> = {
 const undeleted = new Map<string, string>();
 /** By a hash of the storage and its keys. */
 const trials = new Map<string, Promise<ResticTrial>>();
+/** The work that may have test files on a storage. */
+const unfinished = new Set<Promise<unknown>>();
+
+/** Makes `finishStorageChecks` wait for work that writes test files and deletes them. */
+export function withTestFiles<T>(work: Promise<T>): Promise<T> {
+  unfinished.add(work);
+  return work.finally(() => unfinished.delete(work));
+}
 
 const attempt = <T>(operation: Operation, work: Promise<T>): Promise<T> =>
   work.catch((error: unknown) => Promise.reject(new OperationFailed(operation, error)));
@@ -126,14 +134,14 @@ export function tryRestic(tools: ResticTools, storage: S3Storage): Promise<Resti
     setTimeout(() => trials.delete(id), TRIAL_KEPT[result.state]).unref();
     return result;
   };
-  const trial = trials.get(id) ?? start();
+  const trial = trials.get(id) ?? withTestFiles(start());
   trials.set(id, trial);
   return bounded(systemClock, trial, TRIAL_WAIT).catch(() =>
     untested('it is being installed, or is still running'),
   );
 }
 
-/** Waits a limited time for the running trials. Call before the process ends, because nothing else deletes their files. */
-export async function finishResticTrials(): Promise<void> {
-  await bounded(systemClock, Promise.all(trials.values()), TRIAL_WAIT).catch(() => {});
+/** Waits a limited time for the running checks. Call before the process ends, because nothing else deletes their files. */
+export async function finishStorageChecks(): Promise<void> {
+  await bounded(systemClock, Promise.allSettled(unfinished), TRIAL_WAIT).catch(() => {});
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -8,6 +8,7 @@ import { DAY, HOUR, MINUTE } from '../../base/units.ts';
 import * as verify from '../pbm/verify.ts';
 import { documentsOf } from '../storage/documents.ts';
 import { directoryFiles, type StorageFiles, withReadProgress } from '../storage/files.ts';
+import { finishStorageChecks } from './check.ts';
 import { runStorageCommand } from './run.ts';
 
 let path: string;
@@ -19,6 +20,15 @@ afterEach(() => {
   vi.useRealTimers();
   vi.restoreAllMocks();
   rmSync(path, { recursive: true });
+});
+
+test('a process that is ending waits until a running check has deleted its test file', async () => {
+  const ended = vi.fn();
+  void runStorageCommand({ kind: 'check', storage: { type: 'filesystem', path } }, MINUTE).then(ended);
+  await finishStorageChecks();
+  await new Promise((resolve) => process.nextTick(resolve));
+  expect(ended).toHaveBeenCalledWith(expect.objectContaining({ ok: true }));
+  expect(readdirSync(path)).toEqual([]);
 });
 
 test('the check of a backup continues while the storage answers, and ends an hour after that', async () => {

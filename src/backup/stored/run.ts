@@ -19,7 +19,7 @@ import { listingCacheOf } from '../storage/listingCache.ts';
 import { requireMarker, runMarkerCommand } from '../storage/marker.ts';
 import { openStorage, withStorage, withStorageProgress } from '../storage/open.ts';
 import { deleteBackups, listBackups, RECORD_FILE } from './backups.ts';
-import { checkFiles, tryRestic } from './check.ts';
+import { checkFiles, tryRestic, withTestFiles } from './check.ts';
 
 export { openStorage, withStorage, withStorageProgress };
 
@@ -47,6 +47,8 @@ export async function runStorageCommand(
   fenced?: AbortSignal,
   tools = OWN_TOOLS,
 ): Promise<StorageResult> {
+  if (command.kind === 'check' || command.kind === 'protection')
+    return withTestFiles(run(command, tools, timeoutMillis, fenced));
   const work = backgroundWork(command);
   if (work === null) return run(command, tools, timeoutMillis, fenced);
   const key = JSON.stringify(command);
