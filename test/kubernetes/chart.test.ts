@@ -375,7 +375,7 @@ test.runIf(ownCluster())('B5.1 two control planes keep their state in PostgreSQL
   expect(await belay.list('pvc')).toEqual([]);
   await belay.apply(mongodb('orders', { members: 1 }));
   await belay.phase('mdb/orders', 'Running');
-  await belay.kubectl('delete', 'pod', 'belay-server-0', 'belay-server-1');
+  await belay.deleteTogether(['pod/belay-server-0', 'pod/belay-server-1']);
   const client = await belay.connect(await belay.addUser('orders'));
   expect(await client.db('shop').collection('items').insertOne({})).toMatchObject({ acknowledged: true });
 });

@@ -219,7 +219,8 @@ describe.skipIf(ownCluster() === undefined).concurrent(
         begin: () => items.insertOne({ item: 'rope' }, { writeConcern: { w: 3 } }),
         isInProgress: () => true,
         loseMajority: async () => {
-          await belay.kubectl('delete', '--now', ...lost.flatMap((pod) => [`pvc/data-${pod}`, `pod/${pod}`]));
+          const resources = lost.flatMap((pod) => [`pvc/data-${pod}`, `pod/${pod}`]);
+          await belay.deleteTogether(resources, '--now');
           return lost;
         },
         recover: () => follow(belay, db.database, 'ForceReconfig'),

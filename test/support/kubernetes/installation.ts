@@ -120,6 +120,22 @@ export class Installation {
     return kubectl(['--namespace', this.namespace, ...args]);
   }
 
+  /**
+   * Deletes objects that a StatefulSet creates again, and waits until their UIDs are gone. kubectl waits for one object after
+   * another, and never returns if one is replaced just as the wait for it begins.
+   */
+  async deleteTogether(resources: readonly string[], ...flags: readonly string[]): Promise<void> {
+    const uids = async (): Promise<string[]> => {
+      const columns = ['--no-headers', '-o=custom-columns=UID:.metadata.uid'];
+      return (await this.kubectl('get', ...resources, '--ignore-not-found', ...columns)).match(/\S+/g) ?? [];
+    };
+    const before = await uids();
+    await this.kubectl('delete', ...resources, '--wait=false', ...flags);
+    await until(`the deletion of ${resources.join(', ')}`, async () =>
+      (await uids()).every((uid) => !before.includes(uid)),
+    );
+  }
+
   /** Runs `belay` in the control plane's pod. */
   cli(...args: readonly string[]): Promise<string> {
     return this.kubectl('exec', 'belay-server-0', '--', 'belay', ...args);
