@@ -20,6 +20,11 @@ test('S1 A6.3 lag is the distance to the primary; without one, or of one whose w
   expect(lags(row(0, 1, at(100)), row(1, 8, new Date(0), { health: 0 }))).toEqual([0, null]);
 });
 
+test('a peer has the term of its last applied write, unless that is unknown', () => {
+  const members = [4, 3, -1].map((t, id) => row(id, 2, at(1), { optime: { t } }));
+  expect(readStatus({ members }).peers.map((peer) => peer.appliedTerm)).toEqual([4, 3, undefined]);
+});
+
 test('QRM-01 the time of the newest write is told by a member that sees no primary, and it is its own', () => {
   const status = (first: number) =>
     readStatus({ myState: 2, members: [row(0, first, at(100)), row(1, 2, at(88), own)] });

@@ -66,7 +66,6 @@ export function readStatus(reply: Document): StatusReading {
   const primary = members.find((member) => member['state'] === 1);
   const ahead = primary ? optimeMillis(primary) : null;
   const self = members.find((member) => member['self'] === true);
-  const appliedTerm = Number(self?.['optime']?.t);
   const appliedAt = self ? optimeMillis(self) : null;
   // The cluster time never goes back, so writes stay in the future after a clock was ahead.
   const isInFuture = appliedAt !== null && appliedAt - Number(reply['date']) > MINUTE;
@@ -75,7 +74,7 @@ export function readStatus(reply: Document): StatusReading {
     term: typeof reply['term'] === 'number' ? reply['term'] : null,
     peers: members.map((member) => readPeer(member, ahead)),
     ...(reply['tooStale'] === true && { tooStale: true }),
-    ...(appliedTerm > 0 && { appliedTerm }),
+    ...appliedTermOf(self),
     ...(isInFuture && { futureClusterTime: Math.ceil(appliedAt / MINUTE) * MINUTE }),
     initialSyncPercent: percentOf(reply['initialSyncStatus']),
     configVersion: typeof self?.['configVersion'] === 'number' ? self['configVersion'] : null,
@@ -99,7 +98,14 @@ function readPeer(member: Document, ahead: Millis | null): PeerFacts {
     healthy: member['health'] === 1,
     lagMillis: ahead === null || own === null ? null : wholeSeconds(Math.max(0, ahead - own)),
     message,
+    ...appliedTermOf(member),
   };
+}
+
+/** The term of the member's last applied write. MongoDB reports -1 if it does not know it. */
+function appliedTermOf(member: Document | undefined): Pick<PeerFacts, 'appliedTerm'> {
+  const appliedTerm = Number(member?.['optime']?.t);
+  return appliedTerm > 0 ? { appliedTerm } : {};
 }
 
 /** Null for a member whose optime is not known: epoch dates would be a lag of fifty years. */

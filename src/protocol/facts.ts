@@ -94,6 +94,8 @@ const peerFacts = object({
   message: text.nullable(),
   /** Why heartbeats fail, if waiting does not help. Set on receipt, and only in an external replica set. */
   misconfigured: unchecked<'name' | 'security'>(),
+  /** The election term of the peer's last applied write. Absent if unknown, and for older agents. */
+  appliedTerm: number.exactOptional(),
 });
 export type PeerFacts = z.output<typeof peerFacts>;
 

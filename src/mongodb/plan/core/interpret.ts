@@ -196,6 +196,19 @@ export function lagOf(view: MemberView, all: readonly MemberView[]): number | nu
   return view.database?.peers.find((p) => p.host === host)?.lagMillis ?? null;
 }
 
+/**
+ * The primary has seen the member apply a write of the current term. Until then, a lag of 0 may date from before the
+ * election's first write. A delayed member applies that write much later, so a known lag is enough for it.
+ */
+export function followsPrimary(view: MemberView, all: readonly MemberView[]): boolean {
+  const { members, primary, peers } = setOf(view, all);
+  if (view === primary) return true;
+  const peer = peers.get(memberHost(view.member) ?? '');
+  if (peer?.lagMillis == null) return false;
+  if (peer.appliedTerm === undefined || delayOf(view, all) > 0) return true;
+  return peer.appliedTerm === primaryReportOf(members)?.term;
+}
+
 /** The agent is stopping the process. It may still respond, but counts as unavailable. */
 export const isStopping = ({ facts }: MemberView): boolean =>
   facts?.process.kind === 'running' && facts.process.stopping === true;

@@ -41,6 +41,36 @@ test('a failure after a completed resume is reported at once', () => {
   expect(status(inputAt(2_000, state, electing)).phase).toBe('Degraded');
 });
 
+/** All members report no lag in term 5. `peer` and `row` change what the primary reports about the last member. */
+function seenByPrimary(peer, row = {}): Observed {
+  const up = seen(ready, want, ['PRIMARY', 'SECONDARY', 'SECONDARY'], { term: 5 });
+  const members = up.members.map((member) => structuredClone(member));
+  const { peers, config } = members[0].facts.database;
+  Object.assign(peers[2], peer);
+  Object.assign(config.members[2], row);
+  return { ...up, members };
+}
+
+test.each([
+  ['no member is writable yet', seen(ready, want, ['SECONDARY', 'SECONDARY', 'SECONDARY'])],
+  ['a secondary has no write of the new term', seenByPrimary({ appliedTerm: 4 })],
+  ['only the secondary itself knows its lag', seenByPrimary({ lagMillis: null })],
+])('a resume continues while %s', (_, observed) => {
+  expect(inputAt(1_000, resuming, observed).state.resumingSince).toBe(0);
+  expect(inputAt(RESUME_GRACE + 1, resuming, observed).state.resumingSince).toBeUndefined();
+});
+
+test.each([
+  ['the secondaries have a write of the new term', seenByPrimary({ appliedTerm: 5 })],
+  [
+    'only a delayed member lacks it',
+    seenByPrimary({ appliedTerm: 4 }, { votes: 0, secondaryDelaySecs: 3600 }),
+  ],
+  ['an older agent reports no lag and no term', seenByPrimary({})],
+])('a resume ends when %s', (_, observed) => {
+  expect(inputAt(1_000, resuming, observed).state.resumingSince).toBeUndefined();
+});
+
 test('a member that is shutting down shows as STOPPING', () => {
   const up = seen(ready, want, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
   const process = { kind: 'running', pid: 1, since: 0, adopted: false, stopping: true } as const;

@@ -1,10 +1,13 @@
 import { expect, test } from 'vitest';
-import { desired } from '../../../../../test/support/plan/fixtures.ts';
+import { desired, running, seen } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
+import { ended } from '../../core/operations/rule.ts';
 import type { OperationRequest } from '../../core/operations/types.ts';
+import { withViews } from '../../core/planner.ts';
 import { operationWait } from '../../operations.ts';
 import { operationStatus } from '../../status/operationStatus.ts';
 import { advance } from '../../updateState.ts';
+import { RESUME } from './suspension.ts';
 
 const asked = (type: 'Suspend' | 'Resume' | 'Restart', uid: string = type): OperationRequest => {
   const mongodbResourceRef = { name: 'orders' };
@@ -27,6 +30,17 @@ test('A13.1 A14.2 suspend sets the spec when its turn has come, and ends when no
   expect(set.toTheEnd()).toContain('setSuspend false');
   expect(set.state.members.map((m) => m.stage)).toEqual(['active', 'active', 'active']);
   expect(endedOf(set)).toEqual(['Resume Succeeded: resumed']);
+});
+
+test('a resume that ends after its grace period names the members that are not healthy', () => {
+  const want = desired();
+  const state = running(want);
+  const observed = seen(state, want, ['PRIMARY', 'SECONDARY', 'RECOVERING']);
+  const input = withViews({ state, desired: want, observed, now: 0 });
+  const operation = RESUME.begin(input, asked('Resume').spec);
+  expect(RESUME.progress(input, operation)).toMatchObject(
+    ended('Succeeded', 'resumed; not healthy yet: orders-2'),
+  );
 });
 
 test('A13.6 what waits for the end of a suspension does not stand in the way of it', () => {

@@ -2,6 +2,7 @@ import { isEnded } from '../../core/operations/ended.ts';
 import { ended, type OperationRule, type Progress, RUNNING } from '../../core/operations/rule.ts';
 import type { OperationRequest, Running } from '../../core/operations/types.ts';
 import { act, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
+import { hasResumed } from '../../core/resume.ts';
 import type { State } from '../../core/types.ts';
 
 /**
@@ -34,7 +35,7 @@ function isThere(state: State, suspend: boolean, name: string): boolean {
   return suspend ? member.serviceId === null : member.stage === 'active';
 }
 
-function endOf({ state, desired }: PlannerInput, { work }: Running<'Suspension'>): Progress {
+function endOf({ state, desired, all }: PlannerInput, { work }: Running<'Suspension'>): Progress {
   if (work.told === null) return RUNNING;
   if (desired.suspend !== work.suspend) {
     // Only a newer generation is a conflict; an older one is a stale read.
@@ -43,8 +44,9 @@ function endOf({ state, desired }: PlannerInput, { work }: Running<'Suspension'>
   }
   if (work.suspend)
     return state.suspended ? ended('Succeeded', 'suspended; data and credentials are kept') : RUNNING;
-  const resumed = state.phase === 'running' && state.resumingSince === undefined;
-  return resumed ? ended('Succeeded', 'resumed') : RUNNING;
+  if (state.phase !== 'running' || state.resumingSince !== undefined) return RUNNING;
+  const late = all.filter((view) => !hasResumed(view, all)).map(({ member }) => member.name);
+  return ended('Succeeded', late.length === 0 ? 'resumed' : `resumed; not healthy yet: ${late.join(', ')}`);
 }
 
 /** Sets `spec.suspend` for the running operation. */
