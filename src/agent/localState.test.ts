@@ -8,7 +8,7 @@ import { quiet } from '../../test/support/channel/facts.ts';
 import { makeTestCa } from '../../test/support/channel/pki.ts';
 import { DAY, HOUR } from '../base/units.ts';
 import type { AgentConnection } from '../channel/index.ts';
-import { settleLag } from '../driver/lag.ts';
+import { PeerLags, settleLag } from '../driver/lag.ts';
 import { readHello, readStatus } from '../driver/replies.ts';
 import { atomicWrite, PRIVATE, readText } from '../system/files.ts';
 import { takeLock } from '../system/lock.ts';
@@ -245,6 +245,18 @@ test('the ten-second no-op of an idle set is no lag; a lag that stays is one, an
   expect(shown.shown).toBe(10_000);
   expect(settleLag(shown, 0, 103_000).shown).toBe(0);
   expect(settleLag({ shown: null, doubtSince: null }, 3_000, 1).shown).toBe(3_000);
+});
+
+test.each([
+  [0, false],
+  [11_000, true],
+  [3_600_000, false],
+])('a reported lag of %i ms is read again before the next no-op: %s', (lagMillis, expected) => {
+  const lags = new PeerLags();
+  const facts = { peers: [{ id: 1, lagMillis }] };
+  lags.settle(facts, 0);
+  expect(lags.settle(facts, 10_000)).toEqual(facts);
+  expect(lags.unconfirmed).toBe(expected);
 });
 
 test('A7.1 a lag read just after an election is no news until it lasts: the new primary’s first write lies far ahead', () => {

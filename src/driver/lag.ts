@@ -38,9 +38,15 @@ export function settleLag(memory: LagMemory, read: Millis | null, now: Millis): 
 export class PeerLags {
   readonly #byId = new Map<number, LagMemory>();
 
-  /** Some lag is being held back. */
+  /**
+   * Some lag is being held back, or is reported but small enough to be noise. The usual poll has the same period as the
+   * primary's no-op, so it could read that noise every time.
+   */
   get unconfirmed(): boolean {
-    return [...this.#byId.values()].some((lag) => lag.doubtSince !== null);
+    const mayBeNoise = (lag: Millis): boolean => lag > LAG_DOUBTED && lag <= LAG_NOISE;
+    return [...this.#byId.values()].some(
+      ({ shown, doubtSince }) => doubtSince !== null || mayBeNoise(shown ?? 0),
+    );
   }
 
   /** `first`: what to do with the first reading of a peer. */
