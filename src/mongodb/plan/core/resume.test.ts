@@ -56,7 +56,9 @@ test.each([
   ['a secondary has no write of the new term', seenByPrimary({ appliedTerm: 4 })],
   ['only the secondary itself knows its lag', seenByPrimary({ lagMillis: null })],
 ])('a resume continues while %s', (_, observed) => {
-  expect(inputAt(1_000, resuming, observed).state.resumingSince).toBe(0);
+  const input = inputAt(1_000, resuming, observed);
+  expect(input.state.resumingSince).toBe(0);
+  expect(status(input).phase).toBe('Reconciling');
   expect(inputAt(RESUME_GRACE + 1, resuming, observed).state.resumingSince).toBeUndefined();
 });
 
@@ -69,6 +71,12 @@ test.each([
   ['an older agent reports no lag and no term', seenByPrimary({})],
 ])('a resume ends when %s', (_, observed) => {
   expect(inputAt(1_000, resuming, observed).state.resumingSince).toBeUndefined();
+});
+
+test('the plan waits for a secondary that has no write of the new term', () => {
+  const waits = (appliedTerm) => inputAt(1_000, resuming, seenByPrimary({ appliedTerm })).plan.waits;
+  expect(waits(4)).toMatchObject([{ detail: 'waiting for orders-2 to replicate from the new primary' }]);
+  expect(waits(5)).toEqual([]);
 });
 
 test('a member that is shutting down shows as STOPPING', () => {

@@ -6,6 +6,7 @@ import { holdsNewShards } from '../core/activity/shardRemoval.ts';
 import type { Decision } from '../core/decisions.ts';
 import {
   configOf,
+  followsPrimary,
   isCutOff,
   isHealthy,
   isOutsideSet,
@@ -40,6 +41,7 @@ export const planHealth: Planner = (input) => {
     const lost = isOwnSet && input.state.resumingSince === undefined ? lostQuorum(members) : null;
     if (lost !== null) decisions.push(quorumLost(input, set.name, lost));
     for (const view of members) decisions.push(...notHealthyYet(input, view, members));
+    if (input.state.resumingSince !== undefined) decisions.push(...notReplicatingYet(members));
   }
   for (const view of input.all.filter((v) => isRouter(v.member) && v.database !== null)) {
     if (isHealthy(view, input.all)) continue;
@@ -55,6 +57,14 @@ export const planHealth: Planner = (input) => {
   }
   return verdict(decisions.length > 0 ? decisions : unread);
 };
+
+/** After a suspension, a secondary can appear healthy before it has chosen a sync source. */
+const notReplicatingYet = (members: readonly MemberView[]): readonly Decision[] =>
+  members
+    .filter((view) => isHealthy(view, members) && !followsPrimary(view, members))
+    .map(({ member: { name } }) =>
+      wait('WaitingForMembers', `waiting for ${name} to replicate from the new primary`, name),
+    );
 
 /** Empty for a healthy or unreachable member. */
 function notHealthyYet(
