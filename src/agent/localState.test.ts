@@ -253,7 +253,9 @@ test.each([
   [3_600_000, false],
 ])('a reported lag of %i ms is read again before the next no-op: %s', (lagMillis, expected) => {
   const lags = new PeerLags();
-  const facts = { peers: [{ id: 1, lagMillis }] };
+  const facts = {
+    peers: [{ id: 1, host: 'db1:27017', state: 'SECONDARY', healthy: true, lagMillis, message: null }],
+  } as const;
   lags.settle(facts, 0);
   expect(lags.settle(facts, 10_000)).toEqual(facts);
   expect(lags.unconfirmed).toBe(expected);

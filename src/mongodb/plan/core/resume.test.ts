@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../test/support/plan/fixtures.ts';
+import type { ConfigMember, PeerFacts, Reachable } from '../../../protocol/facts.ts';
 import { plan } from '../plan.ts';
 import { type StatusInput, status } from '../status/status.ts';
 import { withViews } from './planner.ts';
@@ -42,12 +43,12 @@ test('a failure after a completed resume is reported at once', () => {
 });
 
 /** All members report no lag in term 5. `peer` and `row` change what the primary reports about the last member. */
-function seenByPrimary(peer, row = {}): Observed {
+function seenByPrimary(peer: Partial<PeerFacts>, row: Partial<ConfigMember> = {}): Observed {
   const up = seen(ready, want, ['PRIMARY', 'SECONDARY', 'SECONDARY'], { term: 5 });
   const members = up.members.map((member) => structuredClone(member));
-  const { peers, config } = members[0].facts.database;
-  Object.assign(peers[2], peer);
-  Object.assign(config.members[2], row);
+  const primary = members[0]?.facts?.database as Reachable;
+  Object.assign(primary.peers[2] as PeerFacts, peer);
+  Object.assign(primary.config?.members[2] as ConfigMember, row);
   return { ...up, members };
 }
 
@@ -74,7 +75,7 @@ test.each([
 });
 
 test('the plan waits for a secondary that has no write of the new term', () => {
-  const waits = (appliedTerm) => inputAt(1_000, resuming, seenByPrimary({ appliedTerm })).plan.waits;
+  const waits = (appliedTerm: number) => inputAt(1_000, resuming, seenByPrimary({ appliedTerm })).plan.waits;
   expect(waits(4)).toMatchObject([{ detail: 'waiting for orders-2 to replicate from the new primary' }]);
   expect(waits(5)).toEqual([]);
 });

@@ -37,7 +37,16 @@ test('a resume that ends after its grace period names the members that are not h
   const state = running(want);
   const observed = seen(state, want, ['PRIMARY', 'SECONDARY', 'RECOVERING']);
   const input = withViews({ state, desired: want, observed, now: 0 });
-  const operation = RESUME.begin(input, asked('Resume').spec);
+  const work = { kind: 'Suspension', suspend: false, told: want.generation } as const;
+  const operation = {
+    uid: 'u',
+    name: 'resume',
+    type: 'Resume',
+    startedAt: 0,
+    members: [],
+    completed: [],
+    work,
+  } as const;
   expect(RESUME.progress(input, operation)).toMatchObject(
     ended('Succeeded', 'resumed; not healthy yet: orders-2'),
   );
