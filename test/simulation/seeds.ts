@@ -378,4 +378,9 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
   { seed: 927_011_017, found: 'a late report let a second change restart an only member that served again' },
   { seed: 927_020_259, found: 'an aborted initial sync left a hole in the oplog of a simulated member' },
   { seed: 927_020_598, found: 'the A13 check required the stop of a replaced member on an isolated host' },
+  {
+    seed: 928_020_221,
+    kind: 'sharded',
+    found: 'a rollout continued before a router had reported a started balancer',
+  },
 ];

@@ -3,6 +3,7 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import type { OperationFacts } from '../../protocol/facts.ts';
+import { trackBalancer } from './changes/balancer/balancer.ts';
 import { updateClusterAuth } from './changes/clusterAuth/mode.ts';
 import { trackCompaction } from './changes/compaction/operation.ts';
 import { recordSuppliedNames, updateExposure } from './changes/exposure/policy.ts';
@@ -83,6 +84,7 @@ const UPDATES: readonly StateUpdate[] = [
   updateClusterAuth,
   updateGoal,
   trackResume,
+  trackBalancer,
   updateScramSha1,
   transferUsers,
   updatePhase,

@@ -28,3 +28,8 @@ export const MAX_VOTERS = 7;
 export const UNCONFIRMED = '';
 /** The time within which all routers report a balancer change made through one of them. */
 export const BALANCER_PROPAGATION: Millis = 30 * SECOND;
+/**
+ * Time that a rollout waits for a router to confirm that the balancer is still stopped. It then continues, because the
+ * routers may need the change to work again.
+ */
+export const ROUTER_RETURN: Millis = MINUTE;

@@ -346,12 +346,15 @@ test('A8.3 S14 a balancer that a user started mid-rollout stops for the next mem
   });
 });
 
-test('A8.3 a disruption that began with the balancer stopped continues without a working router', () => {
+test('A8.3 a rollout that has stopped the balancer waits a minute for a router, and then continues', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const silent = ended(seen, state, 'router');
   const rests: State = { ...state, balancer: { wasEnabled: true, confirmed: true } };
-  const decided = plan(silent, want, advance(rests, want, silent, 1_000), 1_000);
+  const waiting = advance(rests, want, silent, 1_000);
+  expect(plan(silent, want, waiting, 60_000).act).toBeNull();
+  expect(advance(waiting, want, seen, 2_000).balancer).toEqual(rests.balancer);
+  const decided = plan(silent, want, advance(waiting, want, silent, 61_000), 61_000);
   expect(decided.act?.steps).toMatchObject([{ kind: 'upgrade' }]);
   expect(decided.waits.map((w) => w.on)).toContain('WaitingForRouter');
 });

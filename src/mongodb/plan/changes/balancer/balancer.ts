@@ -1,8 +1,8 @@
 /** Stops the balancer during a rollout, and switches it on request. */
 
 import type { Decision, Step, StepOf } from '../../core/decisions.ts';
-import type { MemberView } from '../../core/interpret.ts';
-import { BALANCER_PROPAGATION } from '../../core/limits.ts';
+import { type MemberView, primaryOf } from '../../core/interpret.ts';
+import { BALANCER_PROPAGATION, ROUTER_RETURN } from '../../core/limits.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import { ended, type OperationRule, RUNNING } from '../../core/operations/rule.ts';
 import { isRestarting } from '../../core/pendingChange.ts';
@@ -39,11 +39,26 @@ export const planBalancer: Planner = (input) => {
     const detail = !work
       ? 'the balancer state will be restored when a router reaches the config servers'
       : 'waiting for a router to stop the balancer before changing members';
-    // No restart begins until the stop is confirmed.
-    return verdict([wait('WaitingForRouter', detail)], begins && stopped?.confirmed !== true);
+    return verdict([wait('WaitingForRouter', detail)], begins && !isPresumedStopped(input));
   }
   return work ? keepStopped(input, router, mode, first) : restore(input, router);
 };
+
+/** Records since when a user could have started the stopped balancer without any router reporting it. */
+export function trackBalancer({ state, all, now }: PlannerInput): State {
+  if (state.balancer === null) return state;
+  const { unobservedSince, ...balancer } = state.balancer;
+  const canRun = primaryOf(all.filter(({ member }) => member.role === 'configServer')) !== null;
+  const isUnobserved = canRun && workingRouter(all)?.database?.router?.balancer == null;
+  if (isUnobserved === (unobservedSince !== undefined)) return state;
+  return { ...state, balancer: isUnobserved ? { ...balancer, unobservedSince: now } : balancer };
+}
+
+/** The stop was confirmed, and the routers have had their time to report otherwise. */
+function isPresumedStopped({ state, now }: PlannerInput): boolean {
+  const { confirmed = false, unobservedSince } = state.balancer ?? {};
+  return confirmed && (unobservedSince === undefined || Math.abs(now - unobservedSince) >= ROUTER_RETURN);
+}
 
 /** Whether the rollout is active, and its next step if that disrupts a replica set. */
 interface Work {

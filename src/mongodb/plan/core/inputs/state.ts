@@ -326,4 +326,6 @@ export interface SavedBalancer {
   readonly again?: true;
   /** The previous AutoMerger setting, if known. The server switches it with the balancer. */
   readonly autoMerge?: boolean;
+  /** Since when no router has reported the balancer's state although the config servers have a primary. */
+  readonly unobservedSince?: Millis;
 }
