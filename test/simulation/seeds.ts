@@ -383,4 +383,5 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     kind: 'sharded',
     found: 'a rollout continued before a router had reported a started balancer',
   },
+  { seed: 928_050_116, kind: 'parallel', found: 'the WAVES check missed settings that changed at run time' },
 ];

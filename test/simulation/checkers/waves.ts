@@ -4,7 +4,6 @@
  */
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { Desired, MemberState, State } from '../../../src/mongodb/plan/core/types.ts';
-import type { MemberGoalConfig } from '../../../src/protocol/goalConfig.ts';
 import { membersOf, objectsOf } from '../groundTruth.ts';
 import type { Checker } from '../runContext.ts';
 
@@ -13,19 +12,19 @@ const DETECTION: Millis = 20 * SECOND;
 
 export const waves: Checker = ({ sim, scenario }) => {
   if (scenario.kind !== 'parallel') return {};
-  const published = new Map<string, MemberGoalConfig>();
   const listenedAt = new Map<string, Millis>();
 
   const hasChange = (member: MemberState, { uid, goal, operation }: State, { version }: Desired): boolean => {
-    const config = published.get(member.name);
+    const found = membersOf(sim, uid).find(
+      ({ record }) => record.owner?.member === member.name && record.version === version,
+    );
+    const config = found?.machine.disk.goalConfigs.get(found.record.id);
     return (
-      membersOf(sim, uid).some(
-        ({ record }) => record.owner?.member === member.name && record.version === version,
-      ) &&
-      config?.hash === goal?.roles?.shardServer &&
+      config !== undefined &&
+      config.hash === goal?.roles?.shardServer &&
       (operation?.work.kind !== 'Restart' ||
         !operation.members.includes(member.name) ||
-        config?.restartToken === operation.uid)
+        config.restartToken === operation.uid)
     );
   };
 
@@ -50,9 +49,6 @@ export const waves: Checker = ({ sim, scenario }) => {
   };
 
   return {
-    effect: (_, effect) => {
-      if (effect.kind === 'publish') published.set(effect.goalConfig.member, effect.goalConfig);
-    },
     second: () => {
       for (const { metadata } of objectsOf(sim, 'MongoDB'))
         for (const { record, mongod } of membersOf(sim, metadata.uid))
