@@ -26,6 +26,7 @@ const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
   '0.3.0': [],
   '0.4.0': [],
   '0.5.0': [],
+  '0.6.0': [],
 };
 
 let current: Interfaces;

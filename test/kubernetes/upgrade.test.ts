@@ -11,7 +11,7 @@ import { helm, kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import type { Release } from '../support/release.ts';
 
-const FROM = (process.env['BELAY_TEST_RELEASE'] ?? '0.5.0,0.4.0,0.3.0,0.2.0').split(',') as Release[];
+const FROM = (process.env['BELAY_TEST_RELEASE'] ?? '0.6.0,0.5.0,0.4.0,0.3.0,0.2.0').split(',') as Release[];
 
 test.runIf(ownCluster()).each(FROM)(
   'an upgrade from %s keeps the data, secrets and addresses, and restarts no member',

@@ -17,6 +17,7 @@ const COMMITS = {
   '0.3.0': '1753711de32be33d811ba0a247c71aa7e55c9977',
   '0.4.0': '680548149a293cf4b4cb92cd3c647b7306c60714',
   '0.5.0': '71d2590eca441af4f20dbba5d0a58fd7ad9169bd',
+  '0.6.0': '648954b38983828dbe401f308426e3d797229ca3',
 };
 export type Release = keyof typeof COMMITS;
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];
