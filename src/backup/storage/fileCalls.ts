@@ -1,4 +1,5 @@
 /** The file system calls of a storage. Their arguments and results can be sent between processes. */
+import { createReadStream } from 'node:fs';
 import {
   type FileHandle,
   mkdir,
@@ -11,6 +12,7 @@ import {
   stat,
   statfs,
 } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import { discardedBuffers } from '../../internals/v8.ts';
 
 export interface FileInfo {
@@ -64,6 +66,8 @@ export const FILE_CALLS = {
       isFile: entry.isFile(),
     })),
   readFile: (path: string): Promise<Buffer> => readFile(path),
+  readPart: (path: string, start: number, length: number): Promise<Buffer> =>
+    buffer(createReadStream(path, { start, end: start + length - 1 })),
   open: async (id: string, path: string, flags: 'r' | 'w'): Promise<void> =>
     void openFiles.set(id, await open(path, flags)),
   /** Empty at the end of the file. */

@@ -19,6 +19,14 @@ export interface StoredFile {
   readonly cold?: boolean;
 }
 
+export interface ByteRange {
+  readonly offset: number;
+  readonly length: number;
+}
+
+export const rangeHeader = ({ offset, length }: ByteRange): string =>
+  `bytes=${offset}-${offset + length - 1}`;
+
 /** Keys are paths relative to the storage. */
 export interface StorageFiles {
   /**
@@ -29,7 +37,7 @@ export interface StorageFiles {
   /** Whether a cold file must be restored in its bucket before it can be read. */
   isArchived?(key: string): Promise<boolean>;
   /** Null if the file does not exist. */
-  read(key: string): Promise<Buffer | null>;
+  read(key: string, range?: ByteRange): Promise<Buffer | null>;
   /** Null if the file does not exist. The caller destroys the stream. */
   stream(key: string): Promise<Readable | null>;
   size(key: string): Promise<number>;
@@ -120,9 +128,12 @@ export function directoryFiles(root: string, signal: AbortSignal, calls = FILE_C
           yield* options?.shallow ? [{ key, size: 0, version: '' }] : this.list(key);
       }
     },
-    read: async (key) => {
+    read: async (key, range) => {
       signal.throwIfAborted();
-      return calls.readFile(pathOf(key)).catch(nullIfMissing);
+      const path = pathOf(key);
+      return (range ? calls.readPart(path, range.offset, range.length) : calls.readFile(path)).catch(
+        nullIfMissing,
+      );
     },
     stream: async (key) => fileStream(calls, pathOf(key), signal),
     size: async (key) => (await calls.info(pathOf(key))).size,
@@ -165,7 +176,7 @@ export const withReadProgress = (files: StorageFiles, advance: () => void): Stor
       yield file;
     }
   },
-  read: (key) => files.read(key).finally(advance),
+  read: (key, range) => files.read(key, range).finally(advance),
   // A listener would start a stream that is not paused, before its reader is there.
   stream: async (key) => (await files.stream(key))?.pause().on('data', advance) ?? null,
 });

@@ -8,7 +8,7 @@ import { succeeds } from '../../base/attempt.ts';
 import { SECOND } from '../../base/units.ts';
 import type { RcloneStorage } from '../../protocol/storage.ts';
 import { nullIfMissing } from './fileCalls.ts';
-import { insideStorage, PARALLEL, type StorageFiles, type StoredFile } from './files.ts';
+import { insideStorage, PARALLEL, rangeHeader, type StorageFiles, type StoredFile } from './files.ts';
 import { FOLDER } from './rcloneConfig.ts';
 import { RcloneServer } from './rcloneServer.ts';
 import { resuming } from './resuming.ts';
@@ -71,7 +71,10 @@ function bucketFiles(server: RcloneServer): StorageFiles {
       yield* found;
     },
     isArchived: async (key) => (await stat(key)).cold === true,
-    read: (key) => stream(key).then((data) => data && buffer(data)),
+    read: (key, range) =>
+      range
+        ? server.download(remoteOf(key), { range: rangeHeader(range) }).then(buffer, nullIfMissing)
+        : stream(key).then((data) => data && buffer(data)),
     stream,
     size: async (key) => (await stat(key)).size,
     write: async (key, data) => {

@@ -7,7 +7,7 @@ import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/c
 import { agentProxy } from '../../net/proxy.ts';
 import type { S3Storage } from '../../protocol/storage.ts';
 import { isArchiveError } from './coldStorage.ts';
-import type { StorageFiles } from './files.ts';
+import { rangeHeader, type StorageFiles } from './files.ts';
 import { resuming } from './resuming.ts';
 import { uploadStream, withChecksum } from './s3Upload.ts';
 
@@ -97,9 +97,12 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
         throw error;
       }
     },
-    read: async (key) => {
+    read: async (key, range) => {
       try {
-        const { Body } = await client.getObject({ Bucket, Key: root + key }, options);
+        const { Body } = await client.getObject(
+          { Bucket, Key: root + key, Range: range && rangeHeader(range) },
+          options,
+        );
         return Buffer.from((await Body?.transformToByteArray()) ?? []);
       } catch (error) {
         if ((error as Error).name === 'NoSuchKey') return null;
