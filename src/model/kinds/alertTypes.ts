@@ -31,6 +31,8 @@ const ALERTS = {
   RestorableRangeEnded: ['warning', 'RestorableRangeEnded', 0, 'gap in the restorable range', 'new writes can be restored again'],
   LocksExpiring: ['warning', 'LocksExpiring', 0, 'backups losing their locks', 'the locks of the backups were extended'],
   ClockSkew: ['warning', 'ClockSkew', 0, 'recent times not restorable', 'the timestamps in the oplog agree with the clock again'],
+  ProofOverdue: ['warning', 'ProofOverdue', 0, 'snapshots not proven', 'no proof is overdue'],
+  RetentionFailing: ['warning', 'RetentionFailing', 0, 'backup storage growing', 'deletions on the backup storages are no longer failing'],
   DrillFailed: ['warning', 'Drill', 1, 'restore not proven', 'restore drills are no longer failing'],
   DrillOverdue: ['warning', 'Drill', 0, 'restore not proven', 'no restore drill is overdue'],
   DiskSpaceLow: ['warning', 'DiskSpaceLow', 1, 'disk space low', 'disk space is no longer low'],

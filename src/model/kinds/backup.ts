@@ -148,6 +148,7 @@ const backupStatus = z.strictObject({
       "Its database was deleted, and `latest` may lack the members' last upload until the next storage check.",
     ),
   proof: proofSchema.optional().describe('The result of the last proof of a snapshot.'),
+  deletionError: z.string().optional().describe('Why the deletion of its files keeps failing.'),
   suspect: z
     .strictObject({
       member: z.string().describe('Member whose files the snapshot holds.'),

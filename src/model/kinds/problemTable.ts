@@ -264,6 +264,8 @@ const WARNINGS = {
     ClockSkew: ['Recent writes cannot be restored by their time, because a clock was wrong.', { alert: 'ClockSkew', delay: 0 }],
     LocksExpiring: ['The locks of a storage with extendLocks are missing, or less than half of their period is left.', { alert: 'LocksExpiring', delay: HOUR }],
     ReplacedDataKept: 'Many backups of replaced data do not expire.',
+    ProofUnfinished: ['The proofs on a storage end without a result, or a snapshot has had none for an hour.', { alert: 'ProofOverdue', delay: HOUR }],
+    RetentionFailing: ['The deletion of backups or of old oplog on a storage keeps failing.', { alert: 'RetentionFailing', delay: 6 * HOUR }],
     OplogKeptForProof: 'Retention keeps all oplog since the last proven snapshot, because later proofs fail.',
     EarlierDataUnknown: 'The search for backups of earlier data failed.',
     StorageNotCompared: 'The comparison of the members with the storage failed, so they may lack writes that it has.',

@@ -44,6 +44,7 @@ import type { ReconnectGrace } from './core/reconnectGrace.ts';
 import { observeReleases, type ReleaseDeps } from './core/releases.ts';
 import { externalLocks, observeAdoption } from './external/adoption/observe.ts';
 import { observeMigration } from './external/migration/observe.ts';
+import { observeDeletions } from './protection/backup/catalog/detachedBackups.ts';
 import {
   type BackupDeps,
   cachedBackupInputs,
@@ -119,6 +120,7 @@ export async function observe(
       adoption ? adoption.adoption : undefined,
     )),
     ...(usesBackups(deps, cluster) ? await observeBackups(deps, cluster) : {}),
+    ...observeDeletions(deps, object),
     ...(await deps.certificates.observe(cluster, everywhere)),
     ...(await observeMigration(deps.userSecrets, cluster.desired)),
     members: reports(),

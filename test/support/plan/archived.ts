@@ -61,6 +61,15 @@ export class Archived extends BackupFixture {
     this.wait();
   }
 
+  /** Adds the only copy, with a base snapshot. */
+  addCopy(storage: string, window = DAY): void {
+    const backup = this.desired.backup!;
+    const continuous = { ...backup.continuous!, copies: [{ storage, window }] };
+    this.desired = { ...this.desired, backup: { ...backup, continuous } };
+    this.wait();
+    this.snapshot(storage);
+  }
+
   moveTo(storage: string): void {
     this.desired = { ...this.desired, backup: { ...this.desired.backup!, storage } };
   }

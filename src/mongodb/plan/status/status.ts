@@ -36,7 +36,7 @@ import { workingRouter } from '../lifecycle/sharding/routers.ts';
 import { patchStatus } from '../patches/status.ts';
 import { backupReports } from '../protection/backup/problems.ts';
 import { backupSummary } from '../protection/backup/status.ts';
-import { proofSummary } from '../protection/proof/status.ts';
+import { proofProblems, proofSummary } from '../protection/proof/status.ts';
 import { advisoryStatus } from './advisories.ts';
 import { blockedCondition, blocksStatus, urgentProblems } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';
@@ -167,6 +167,7 @@ const featureReports = (input: StatusInput & PlannerInput): readonly Report[] =>
   ...certificateReports(input),
   diskSpaceReport(input),
   ...backupReports(input),
+  ...proofProblems(input),
   ...exposureReports(input),
   ...migrationReports(input),
   ...statusWarnings(input),

@@ -13,7 +13,7 @@ import type { DesiredUser } from '../../changes/users/types.ts';
 import type { ObservedAdoption } from '../../external/adoption/types.ts';
 import type { Placement } from '../../lifecycle/provisioning/types.ts';
 import type { PatchedFleet } from '../../patches/types.ts';
-import type { ObservedBackups } from '../../protection/backup/types.ts';
+import type { FailedDeletion, ObservedBackups } from '../../protection/backup/types.ts';
 import type { CollectionRequest } from '../../protection/collectionRestore/types.ts';
 import type { RehearsalRequest } from '../../protection/rehearsal/types.ts';
 import type { RestoreRequest } from '../../protection/restore/types.ts';
@@ -62,6 +62,8 @@ export interface Observed {
   readonly users: readonly DesiredUser[];
   /** Absent for a database that has never had a backup or restore. */
   readonly backup?: ObservedBackups;
+  /** The deleted Backups whose files cannot be removed, oldest first. */
+  readonly failedDeletions?: readonly FailedDeletion[];
   /** Unfinished operations, oldest first. */
   readonly requests: readonly OperationRequest[];
   /** Oldest first. */

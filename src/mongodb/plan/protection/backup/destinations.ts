@@ -13,6 +13,8 @@ import type { BackupRequest, BaseRecords, DesiredBackup } from './types.ts';
 export interface Destination extends PlannerInput {
   /** Set for a copy. */
   readonly copy?: string;
+  /** The backups on the other destinations. */
+  readonly elsewhere?: readonly BackupRequest[];
 }
 
 export const copiesOf = ({ desired }: Pick<PlannerInput, 'desired'>): readonly string[] =>
@@ -21,6 +23,14 @@ export const copiesOf = ({ desired }: Pick<PlannerInput, 'desired'>): readonly s
 /** The names of the main storage and of the copies. */
 export const destinationNames = (input: Pick<PlannerInput, 'desired'>): readonly string[] =>
   input.desired.backup === undefined ? [] : [input.desired.backup.storage, ...copiesOf(input)];
+
+/** Those, and the other storages of the schedules. */
+export const namedStorages = (input: Pick<PlannerInput, 'desired'>): readonly string[] => [
+  ...new Set([
+    ...destinationNames(input),
+    ...(input.desired.backup?.schedules.flatMap(({ storage }) => storage ?? []) ?? []),
+  ]),
+];
 
 /** The main storage comes first. It also has the backups on storages that are no destination. */
 export const destinationsOf = perObject((input: PlannerInput): readonly [Destination, ...Destination[]] => {
@@ -51,6 +61,7 @@ function destinationOf(input: PlannerInput, policy: DesiredBackup, copy: string 
   return {
     ...input,
     ...(copy && { copy }),
+    elsewhere: observed.backup?.backups.filter((backup) => !hasBackup(backup)) ?? [],
     desired: { ...desired, backup: { ...policy, schedules } },
     observed: {
       ...observed,

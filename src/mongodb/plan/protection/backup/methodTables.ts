@@ -8,17 +8,17 @@ import type { State } from '../../core/types.ts';
 import { updateArchive } from './archive/continuous.ts';
 import { archiveProblems } from './archive/coverage.ts';
 import { ARCHIVE } from './archive/method.ts';
-import { ARCHIVE_STEPS, archivePruning } from './archive/retention.ts';
+import { ARCHIVE_STEPS, archivePruning, failedPruning } from './archive/retention.ts';
 import { recordOutdatedData } from './catalog/outdatedData.ts';
 import type { BackupMethod } from './method.ts';
 import { methodFor } from './methods.ts';
-import { PBM_JOBS, pbmTasks } from './pbm/jobs.ts';
+import { failedPbmDeletions, PBM_JOBS, pbmTasks } from './pbm/jobs.ts';
 import { PBM } from './pbm/method.ts';
 import { pbmProblems } from './pbm/problems.ts';
 import { PBM_STEPS, pbmSteps, withPbmPreview } from './pbm/steps.ts';
 import { PBM_UPDATES } from './pbm/update.ts';
 import { snapshotProblems } from './snapshots/problems.ts';
-import type { BackupStep, JobTask, QueuedBackup } from './types.ts';
+import type { BackupStep, FailedDeletion, JobTask, QueuedBackup } from './types.ts';
 
 export const METHOD_UPDATES: readonly ((input: PlannerInput) => State)[] = [
   recordOutdatedData,
@@ -36,6 +36,11 @@ export const methodSteps = (input: PlannerInput): readonly BackupStep[] => [
 /** A method's start is only expected while the database `isRunning` its backups. */
 export const methodProblems = (input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] =>
   [snapshotProblems, archiveProblems, pbmProblems].flatMap((report) => report(input, isRunning));
+
+export const methodDeletionFailures = (input: PlannerInput): readonly FailedDeletion[] => [
+  ...failedPruning(input),
+  ...failedPbmDeletions(input),
+];
 
 /** The jobs that can start, in order of precedence. */
 export function nextTasks(input: PlannerInput, queued: readonly QueuedBackup[]): readonly JobTask[] {

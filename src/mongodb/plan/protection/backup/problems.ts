@@ -10,6 +10,7 @@ import { goodBackups, storageObstacle } from './catalog/backups.ts';
 import { catalogProblems } from './catalog/problems.ts';
 import { timeOf } from './catalog/restorePoints.ts';
 import { conversionWarnings } from './conversion.ts';
+import { deletionProblems } from './deletions.ts';
 import { methodProblems } from './methodTables.ts';
 import { mountObstacle } from './mounts.ts';
 import { databaseObstacle, notConfigured } from './queue.ts';
@@ -28,6 +29,7 @@ export function backupReports(input: PlannerInput): readonly Report[] {
     // A storage is checked by the database's agents, so it waits for them while the database is created or suspended.
     ...storageProblems(input).filter((each) => isRunning || reasonOf(each) !== 'AgentNotConnected'),
     ...catalogProblems(input, isRunning),
+    ...deletionProblems(input),
     ...methodProblems(input, isRunning),
     ...conversionWarnings(input),
     ...lockWarnings(input),

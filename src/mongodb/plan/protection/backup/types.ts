@@ -66,6 +66,14 @@ export interface BackupRequest {
   readonly neededBy: string | null;
 }
 
+/** A deletion on a storage that keeps failing. */
+export interface FailedDeletion {
+  readonly storage: string;
+  /** Absent for the old oplog. */
+  readonly backup?: string;
+  readonly error: string;
+}
+
 export interface ObservedStorage {
   /** URL or path of the database's own folder. */
   readonly location: string;

@@ -15,6 +15,7 @@ import { collationProblems, restoreProblems } from '../restore/checks.ts';
 import { availableMemory, freeSpace, memoryRemedy } from '../restore/snapshots/jobMemory.ts';
 import { type SourceSet, sourceOf } from '../restore/source.ts';
 import type { RestoreSource } from '../restore/types.ts';
+import { postponementOf } from './due.ts';
 
 const NEEDED_MEMORY = JOB_MEMORY.small - MEMORY_RESERVE + PROOF_RESERVE.memory;
 const NEEDED_SPACE = SPACE_MARGIN + PROOF_RESERVE.space;
@@ -77,7 +78,7 @@ export function chooseMember(
 export function firstMember(input: PlannerInput, backup: BackupRequest): Result<string, string> {
   const source = provableSource(input, backup);
   if (!source.ok) return source;
-  const avoided = input.state.proofs?.postponed?.member;
+  const avoided = postponementOf(input, backup)?.member;
   const choices = source.value.replicaSets.map((set) => chooseMember(input, source.value, set, avoided));
   return choices.find((choice) => !choice.ok) ?? choices[0] ?? err('the snapshot has no replica set');
 }

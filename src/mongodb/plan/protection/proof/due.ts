@@ -12,6 +12,7 @@ import { endPointOf, startPointOf, timeOf } from '../backup/catalog/restorePoint
 import { hasOplog } from '../backup/catalog/selection.ts';
 import { destinationNames } from '../backup/destinations.ts';
 import type { BackupRequest } from '../backup/types.ts';
+import type { Postponement } from './types.ts';
 
 /** How much of the oplog after a snapshot is replayed. */
 const REPLAYED: Millis = 30 * SECOND;
@@ -21,6 +22,8 @@ const OPLOG_WAIT: Millis = waitingPeriod(MINUTE);
 const RECENT: Millis = DAY;
 const FIRST_RETRY: Millis = waitingPeriod(MINUTE);
 const LONGEST_RETRY: Millis = HOUR;
+/** Many older snapshots can share one fault, and each of their proofs is a download. */
+const LONGEST_RETRY_OF_OLDER: Millis = DAY;
 
 /** Oldest data first. Empty if the database runs no proofs. */
 export const provableSnapshots = (input: PlannerInput): readonly BackupRequest[] =>
@@ -54,8 +57,21 @@ export function awaitsOplog({ desired, now }: PlannerInput, backup: BackupReques
 }
 
 /** The delay after the attempt that ended `at` equals the age of the fault, so it doubles each time. */
-export const isRetryDue = (since: Millis, at: Millis, now: Millis): boolean =>
-  Math.abs(now - at) >= Math.min(Math.max(at - since, FIRST_RETRY), LONGEST_RETRY);
+export const isRetryDue = (since: Millis, at: Millis, now: Millis, longest = LONGEST_RETRY): boolean =>
+  Math.abs(now - at) >= Math.min(Math.max(at - since, FIRST_RETRY), longest);
+
+export const postponementOf = (
+  { state }: PlannerInput,
+  { status }: BackupRequest,
+): Postponement | undefined => state.proofs?.postponedOn?.[status.storage ?? ''];
+
+/** A snapshot that is newer than the last attempt on its storage does not wait. */
+export function isPostponed(input: PlannerInput, backup: BackupRequest): boolean {
+  const { since, at } = postponementOf(input, backup) ?? {};
+  if (since === undefined || at === undefined) return false;
+  const finishedAt = timeOf(backup.status.finishedAt);
+  return !(at < finishedAt && finishedAt <= input.now) && !isRetryDue(since, at, input.now);
+}
 
 /** `snapshots` are those of one storage, newest first. */
 function dueOnStorage(input: PlannerInput, snapshots: readonly BackupRequest[]): readonly BackupRequest[] {
@@ -68,7 +84,13 @@ function dueOnStorage(input: PlannerInput, snapshots: readonly BackupRequest[]):
     ({ status }) => !hasFailedProof(status) || status.proof?.cause === 'Setup',
   );
   const mayHaveRecovered = ({ failingSince, at }: Proof, isNewest: boolean): boolean =>
-    isNewest ? isRetryDue(timeOf(failingSince), timeOf(at), input.now) : lastPassedAt > timeOf(at);
+    (!isNewest && lastPassedAt > timeOf(at)) ||
+    isRetryDue(
+      timeOf(failingSince),
+      timeOf(at),
+      input.now,
+      isNewest ? LONGEST_RETRY : LONGEST_RETRY_OF_OLDER,
+    );
   return snapshots.filter((backup, index) => {
     const { proof, finishedAt } = backup.status;
     const isNeeded = index === 0 || index === firstCandidate;
@@ -78,9 +100,13 @@ function dueOnStorage(input: PlannerInput, snapshots: readonly BackupRequest[]):
   });
 }
 
-/** The newest snapshot of each storage comes first. */
+/** The newest snapshot of each storage comes first, and the storages take turns, so that a failing one holds up no other. */
 export function dueSnapshots(input: PlannerInput): readonly BackupRequest[] {
   if (areProofsOff(input)) return [];
   const byStorage = Map.groupBy(provableSnapshots(input).toReversed(), ({ status }) => status.storage);
-  return [...byStorage.values()].flatMap((snapshots) => dueOnStorage(input, snapshots));
+  const lastAttempt = (snapshots: readonly BackupRequest[]): Millis =>
+    Math.max(...snapshots.map((each) => postponementOf(input, each)?.at ?? timeOf(each.status.proof?.at)));
+  return [...byStorage.values()]
+    .sort((a, b) => lastAttempt(a) - lastAttempt(b))
+    .flatMap((snapshots) => dueOnStorage(input, snapshots));
 }

@@ -20,7 +20,15 @@ import { backupState } from '../backup/state.ts';
 import type { BackupRequest } from '../backup/types.ts';
 import type { RestoreSource } from '../restore/types.ts';
 import { chooseMember, firstMember, otherWork, provableSource } from './checks.ts';
-import { awaitsOplog, dueSnapshots, isRetryDue, provableSnapshots, setupOf, targetOf } from './due.ts';
+import {
+  awaitsOplog,
+  dueSnapshots,
+  isPostponed,
+  postponementOf,
+  provableSnapshots,
+  setupOf,
+  targetOf,
+} from './due.ts';
 import type { ActiveProof, ProofState, ProofStep } from './types.ts';
 
 const SILENCE_LIMIT: Millis = MINUTE;
@@ -47,23 +55,33 @@ function subjectOf(input: PlannerInput): Subject | null {
 function jobOf(input: PlannerInput, active: ActiveProof): JobState<RecoveryReport> {
   const view = findView(input, active.member);
   const retry = retryOf(input.state, 'startProof', active.member);
-  const seen = { connected: view?.facts != null, report: recoveryOf(view, active.requestId), retry };
+  const report = recoveryOf(view, active.requestId);
+  // Further attempts at a failing storage would hold up the proofs of the others.
+  if (report?.state === 'failed') return { kind: 'failed', fault: 'member', reason: report.message };
+  const seen = { connected: view?.facts != null, report, retry };
   return jobState(active, seen, input.now, SILENCE_LIMIT);
 }
 
 const newJob = ({ now }: PlannerInput, uid: string, member: string) =>
   ({ member, requestId: `proof-${uid}-${now}`, attempts: 0 }) as const;
 
+/** The postponements of the storages that satisfy `isKept`. */
+const keptPostponements = ({ proofs }: State, isKept: (storage: string) => boolean): Change => ({
+  postponedOn: Object.fromEntries(Object.entries(proofs?.postponedOn ?? {}).filter(([name]) => isKept(name))),
+});
+
 function begin(input: PlannerInput): Change {
-  const { state, now } = input;
-  const { postponed } = state.proofs ?? {};
   const due = dueSnapshots(input);
-  if (due.length === 0) return { postponed: undefined };
-  if (postponed && !isRetryDue(postponed.since, postponed.at, now)) return {};
+  const ready = due.filter((each) => !awaitsOplog(input, each) && !isPostponed(input, each));
+  const isDue = (storage: string): boolean => due.some(({ status }) => status.storage === storage);
+  return { ...keptPostponements(input.state, isDue), ...(ready.length > 0 && firstProof(input, ready)) };
+}
+
+function firstProof(input: PlannerInput, ready: readonly BackupRequest[]): Change {
   // A running backup needs the memory, and an earlier proof may still be deleting its files.
   const hasJob = input.all.some(({ facts }) => facts?.recoveries?.some(({ kind }) => kind === 'proof'));
-  if (hasJob || backupState(state).job !== null || otherWork(input) !== null) return {};
-  for (const backup of due.filter((each) => !awaitsOplog(input, each))) {
+  if (hasJob || backupState(input.state).job !== null || otherWork(input) !== null) return {};
+  for (const backup of ready) {
     const member = firstMember(input, backup);
     if (!member.ok) continue;
     const proof = { uid: backup.uid, setup: setupOf(input, backup), target: targetOf(backup), verdicts: [] };
@@ -72,9 +90,15 @@ function begin(input: PlannerInput): Change {
   return {};
 }
 
-function postpone({ state, now }: PlannerInput, { member }: ActiveProof, reason: string): Change {
-  const since = state.proofs?.postponed?.since ?? now;
-  return { active: undefined, postponed: { since, at: now, member, reason } };
+function postpone(input: PlannerInput, { active, backup, source }: Subject, reason: string): Change {
+  const { state, now } = input;
+  const postponement = {
+    since: postponementOf(input, backup)?.since ?? now,
+    at: now,
+    member: active.member,
+    reason,
+  };
+  return { active: undefined, postponedOn: { ...state.proofs?.postponedOn, [source.storage]: postponement } };
 }
 
 /** The worst of the verdicts speaks for the snapshot. A failure ends the proof, so it can only be the last. */
@@ -105,10 +129,11 @@ function afterVerdict(input: PlannerInput, subject: Subject, verdict: ProofVerdi
   if (nextSet === undefined || (hasFailed && !repeats)) {
     const proof = resultOf(input, subject, verdict);
     const others = input.state.proofs?.results.filter((result) => result.uid !== uid) ?? [];
-    return { active: undefined, postponed: undefined, results: [...others, { uid, proof }] };
+    const postponed = keptPostponements(input.state, (storage) => storage !== source.storage);
+    return { active: undefined, ...postponed, results: [...others, { uid, proof }] };
   }
   const member = chooseMember(input, source, nextSet, active.member);
-  if (!member.ok) return postpone(input, active, member.error);
+  if (!member.ok) return postpone(input, subject, member.error);
   const job = newJob(input, uid, member.value);
   return { active: { uid, setup, target, verdicts, ...job, ...(repeats && { isRepetition: true }) } };
 }
@@ -120,9 +145,9 @@ function follow(input: PlannerInput): Change {
   const job = jobOf(input, subject.active);
   if (job.kind === 'silent')
     return job.overdue
-      ? postpone(input, active, `the agent of ${active.member} is not connected`)
+      ? postpone(input, subject, `the agent of ${active.member} is not connected`)
       : { active: { ...active, silentSince: job.since } };
-  if (job.kind === 'failed') return postpone(input, active, `${active.member}: ${job.reason}`);
+  if (job.kind === 'failed') return postpone(input, subject, `${active.member}: ${job.reason}`);
   return job.kind === 'succeeded' && job.report.proof
     ? afterVerdict(input, subject, job.report.proof)
     : { active };
@@ -134,10 +159,11 @@ export function trackProofs(input: PlannerInput): State {
   const changed = { results: [], ...before, ...(before?.active ? follow(input) : begin(input)) };
   const isUnwritten = ({ uid, proof }: ProofState['results'][number]): boolean =>
     observed.backup?.backups.some((each) => each.uid === uid && each.status.proof?.at !== proof.at) === true;
-  const { active, postponed } = changed;
+  const { active, postponedOn = {} } = changed;
+  const postponed = Object.keys(postponedOn).length > 0 && { postponedOn };
   const results = areProofsOff(input) ? [] : changed.results.filter(isUnwritten);
-  const isIdle = active === undefined && postponed === undefined && results.length === 0;
-  const proofs = isIdle ? undefined : { results, ...(active && { active }), ...(postponed && { postponed }) };
+  const isIdle = active === undefined && !postponed && results.length === 0;
+  const proofs = isIdle ? undefined : { results, ...(active && { active }), ...postponed };
   if (equalValues(proofs, before)) return state;
   const isSameJob = active?.requestId === before?.active?.requestId;
   const retries = state.retries.filter(({ action }) => isSameJob || !isProofAction(action));

@@ -1,25 +1,29 @@
 /** Whether the newest snapshot is proven, and why not. */
+
+import { HOUR, type Millis } from '../../../../base/units.ts';
 import type { ProofSummary } from '../../../../model/kinds/proof.ts';
-import { recoveryOf } from '../../core/agentJob.ts';
-import { findView } from '../../core/cluster.ts';
+import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import type { ProblemDraft } from '../../core/problems.ts';
 import { areProofsOff, currentFailures } from '../backup/catalog/proofs.ts';
+import { timeOf } from '../backup/catalog/restorePoints.ts';
+import { namedStorages } from '../backup/destinations.ts';
 import type { BackupRequest } from '../backup/types.ts';
 import { firstMember, otherWork } from './checks.ts';
-import { provableSnapshots, setupOf } from './due.ts';
+import { postponementOf, provableSnapshots, setupOf } from './due.ts';
+
+/** How long the snapshots of a storage may wait for a result. */
+const OVERDUE_AFTER: Millis = HOUR;
 
 type Finding = Pick<ProofSummary, 'state' | 'message'>;
 
 /** Says why a snapshot has no result for the current setup. */
 function withoutResult(input: PlannerInput, backup: BackupRequest): Finding {
-  const { active, postponed } = input.state.proofs ?? {};
+  const { active } = input.state.proofs ?? {};
+  const postponed = postponementOf(input, backup);
   if (postponed !== undefined)
     return { state: 'NotProven', message: `${postponed.reason}; the proof is retried` };
-  if (active !== undefined) {
-    const report = recoveryOf(findView(input, active.member), active.requestId);
-    const error = report?.state === 'failed' ? `, and is retried after: ${report.message}` : '';
-    return { state: 'Pending', message: `a proof is running on ${active.member}${error}` };
-  }
+  if (active !== undefined) return { state: 'Pending', message: `a proof is running on ${active.member}` };
   const work = otherWork(input);
   if (work !== null) return { state: 'Pending', message: `the proof waits, because ${work}` };
   const member = firstMember(input, backup);
@@ -46,4 +50,34 @@ export function proofSummary(input: PlannerInput): ProofSummary | undefined {
     backup: subject.name,
     ...(passed?.status.proof && { lastProven: { backup: passed.name, at: passed.status.proof.at } }),
   };
+}
+
+/** Why the proofs of one storage's snapshots do not finish; null if they do. */
+function delayOf(input: PlannerInput, snapshots: readonly BackupRequest[]): string | null {
+  const newest = snapshots.at(-1);
+  if (newest === undefined) return null;
+  const firstUntested = snapshots[snapshots.findLastIndex((each) => each.status.proof ?? each.validated) + 1];
+  const isOverdue = firstUntested && input.now - timeOf(firstUntested.status.finishedAt) > OVERDUE_AFTER;
+  return isOverdue || postponementOf(input, newest) ? withoutResult(input, newest).message : null;
+}
+
+export function proofProblems(input: PlannerInput): readonly ProblemDraft[] {
+  const { paused, suspend, deleting } = input.desired;
+  if (areProofsOff(input) || paused || suspend || deleting !== null) return [];
+  return namedStorages(input).flatMap((storage): readonly ProblemDraft[] => {
+    const cause = delayOf(
+      input,
+      provableSnapshots(input).filter(({ status }) => status.storage === storage),
+    );
+    if (cause === null) return [];
+    const remedies = [
+      manual('correct the cause; Belay tries again at least every hour'),
+      editSpec(
+        'to rely on drills instead, set spec.backup.proof.enabled to false',
+        'spec.backup.proof.enabled',
+      ),
+    ];
+    const message = `a snapshot on BackupStorage ${storage} is not proven: ${cause}`;
+    return [{ code: 'ProofUnfinished', subject: storage, message, remedies }];
+  });
 }

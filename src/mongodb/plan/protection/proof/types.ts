@@ -20,14 +20,20 @@ export interface ActiveProof extends JobRecord {
   readonly isRepetition?: true;
 }
 
+/** The last proofs on a storage have ended without a verdict. */
+export interface Postponement {
+  readonly since: Millis;
+  readonly at: Millis;
+  readonly member: string;
+  readonly reason: string;
+}
+
 export interface ProofState {
   readonly active?: ActiveProof | undefined;
   /** The results that the Backup objects do not show yet. */
   readonly results: readonly { readonly uid: string; readonly proof: Proof }[];
-  /** The last proofs have ended without a verdict. */
-  readonly postponed?:
-    | { readonly since: Millis; readonly at: Millis; readonly member: string; readonly reason: string }
-    | undefined;
+  /** By storage. */
+  readonly postponedOn?: Readonly<Record<string, Postponement>>;
 }
 
 export type ProofStep =

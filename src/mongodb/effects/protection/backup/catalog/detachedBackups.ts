@@ -8,20 +8,26 @@ import type { Reconciler } from '../../../../../engine/provider.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
-import type { State } from '../../../../plan/core/types.ts';
-import { isUnfinished, withChecks } from '../../../../plan/protection/backup/catalog/backups.ts';
+import type { Observed, State } from '../../../../plan/core/types.ts';
 import {
+  isUnfinished,
+  wasCompleted,
+  withChecks,
+} from '../../../../plan/protection/backup/catalog/backups.ts';
+import { hasFailedProof } from '../../../../plan/protection/backup/catalog/proofs.ts';
+import {
+  timeOf,
   timeText,
-  withListedRange,
   withoutFuture,
   withRange,
+  withRelistedRange,
   withReplayLimit,
 } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { expiryOf } from '../../../../plan/protection/backup/catalog/retention.ts';
 import { completeStatus } from '../../../../plan/protection/backup/status.ts';
 import type { BackupStatus } from '../../../../plan/protection/backup/types.ts';
 import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../../../core/names.ts';
-import type { ReconcilerDeps } from '../observe.ts';
+import type { BackupDeps, ReconcilerDeps } from '../observe.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
 import { succeeded } from '../storage/storages.ts';
 import {
@@ -37,6 +43,28 @@ import { recordExpiry } from './retentionEvents.ts';
 
 const RETRY: Millis = waitingPeriod(15 * SECOND);
 const DELETE_LIMIT: Millis = 5 * MINUTE;
+/** A deletion that fails for less time than this may only have met another one. */
+const ERROR_DELAY: Millis = waitingPeriod(MINUTE);
+
+/** Why the files of a Backup are not deleted yet. */
+interface Obstacle {
+  readonly message: string;
+  readonly isError?: true;
+}
+
+export function observeDeletions(
+  { backupIndex }: BackupDeps,
+  database: StoredObject,
+): Pick<Observed, 'failedDeletions'> {
+  const failedDeletions = backupIndex
+    .backupsNaming(database.metadata)
+    .flatMap(({ metadata: { name }, status }) =>
+      status?.deletionError
+        ? { backup: name, storage: status.storage ?? '', error: status.deletionError }
+        : [],
+    );
+  return failedDeletions.length === 0 ? {} : { failedDeletions };
+}
 
 export const detachedBackups = (deps: ReconcilerDeps): Reconciler => ({
   kind: 'Backup',
@@ -61,14 +89,22 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
   const neededBy = backupIndex.neededBy(backup);
   if (deleting) {
     const writer = attached && (await writesTo(deps, database, backup)) ? database : null;
-    const obstacle =
-      neededBy === null
-        ? (pruneWait(backup, writer) ?? (await deleteFiles(deps, backup, writer !== null)))
-        : `${neededBy} needs it`;
-    if (obstacle === null)
+    const wait = neededBy === null ? pruneWait(backup, writer) : `${neededBy} needs it`;
+    const obstacle: Obstacle | null =
+      wait === null ? await deleteFiles(deps, backup, writer !== null) : { message: wait };
+    if (obstacle === null) {
       await store.commit({ fence, releases: [{ key, uid, finalizer: BACKUP_FINALIZER }] });
-    else await report({ ...status, message: `deletion is pending: ${obstacle}` });
-    return obstacle === null ? null : clock.now() + RETRY;
+      return null;
+    }
+    const { message, isError } = obstacle;
+    const lasts =
+      Math.abs(clock.now() - timeOf(backup.metadata.deletionTimestamp ?? undefined)) >= ERROR_DELAY;
+    await report({
+      ...status,
+      message: `deletion is pending: ${message}`,
+      ...(isError && lasts && { deletionError: message }),
+    });
+    return clock.now() + RETRY;
   }
   const expiry = isLastBase(deps, backup)
     ? Number.POSITIVE_INFINITY
@@ -80,16 +116,20 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
   return Number.isFinite(expiry) ? Math.min(Math.max(expiry, clock.now() + RETRY), clock.now() + HOUR) : null;
 }
 
-/** The newest good snapshot of a recovery window may be the only way to the last writes, so it does not expire. */
+/** A snapshot of a recovery window may be the only way to the last writes, so it expires only if a good one follows it. */
 function isLastBase({ backupIndex }: ReconcilerDeps, backup: BackupObject): boolean {
-  if (!backup.status?.continuous || backup.spec.expireAfter === undefined) return false;
-  const last = backupIndex
+  const { continuous, destination, restoreTo } = backup.status ?? {};
+  if (!continuous || backup.spec.expireAfter === undefined) return false;
+  return !backupIndex
     .backupsNaming(databaseKeyOf(backup))
-    .findLast(
+    .some(
       ({ status }) =>
-        status?.continuous && status.phase === 'Ready' && status.destination === backup.status?.destination,
+        status?.continuous &&
+        status.phase === 'Ready' &&
+        !hasFailedProof(status) &&
+        status.destination === destination &&
+        timeOf(status.restoreTo) > timeOf(restoreTo),
     );
-  return last?.metadata.uid === backup.metadata.uid;
 }
 
 /** The database still saves backups and oplog in the folder of this backup. */
@@ -109,7 +149,7 @@ function detachedStatus({ informer, clock }: ReconcilerDeps, backup: BackupObjec
     const checks = informer.get(storageKeyOf(backup))?.status ?? {};
     const known = { uid, status, ...failuresOf(backup) };
     const listed = checks.findings?.find((finding) => finding.uid === uid);
-    const range = withoutFuture(withListedRange(status, listed), status, clock.now());
+    const range = withoutFuture(withRelistedRange(status, listed), status, clock.now());
     const checked = withRange(withChecks(known, checks), withReplayLimit(range, known));
     return lastWritesPending && !listed?.afterDeletion ? { ...checked, lastWritesPending } : checked;
   }
@@ -125,12 +165,12 @@ function pruneWait(backup: BackupObject, database: StoredObject<'MongoDB'> | nul
   return hasSnapshots([backup]) && member !== undefined ? `waiting for snapshot ${running}` : null;
 }
 
-/** Returns the error, if any. The oplog in a folder that is no longer in use goes with its last backup. */
+/** The oplog in a folder that is no longer in use goes with its last backup. */
 async function deleteFiles(
   { storages, backupIndex }: ReconcilerDeps,
   backup: BackupObject,
   inUse: boolean,
-): Promise<string | null> {
+): Promise<Obstacle | null> {
   const { storage: name, prefix } = backup.status ?? {};
   const storedName = storedNameOf(backup.status ?? {});
   if (name === undefined || prefix === undefined || storedName === undefined) return null;
@@ -145,8 +185,14 @@ async function deleteFiles(
     const run = (command: StorageCommand): Promise<StorageResult> =>
       storages.run(command, hosts, DELETE_LIMIT);
     const deleted = await run({ kind: 'deleteBackup', storage, backup: storedName, ...access });
+    if (!deleted.ok && deleted.pending) return { message: deleted.message };
+    // A listing can omit backups, so the folder stays while any other Backup is known to be in it.
+    const isKept = (other: BackupObject): boolean =>
+      wasCompleted(other.status ?? {}) &&
+      storedNameOf(other.status ?? {}) !== storedName &&
+      (other.metadata.deletionTimestamp === null || backupIndex.neededBy(other) !== null);
     // The repository goes with the last snapshot, even if its password is lost.
-    if (!inUse && (deleted.ok || (access && !deleted.pending))) {
+    if (!inUse && !others.some(isKept) && (deleted.ok || access)) {
       const { found } = succeeded(await run({ kind: 'list', ...folder }));
       if (found.every(({ backups }) => backups.length === 0)) {
         succeeded(await run({ kind: 'purge', ...folder }));
@@ -156,6 +202,6 @@ async function deleteFiles(
     succeeded(deleted);
     return null;
   } catch (failure) {
-    return asBelayError(failure).message;
+    return { message: asBelayError(failure).message, isError: true };
   }
 }

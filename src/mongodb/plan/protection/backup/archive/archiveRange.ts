@@ -22,6 +22,8 @@ import {
   uncertainPeriodsOf,
   withExactEnd,
   withListedRange,
+  withRange,
+  withRelistedRange,
 } from '../catalog/restorePoints.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest, BackupStatus } from '../types.ts';
@@ -89,7 +91,7 @@ export function archivedRangeEnd(
   listed: RangeEnd = {},
 ): RangeEnd {
   const { status } = backup;
-  if (isEarlier(input, backup)) return withListedRange(status, listed);
+  if (isEarlier(input, backup)) return withRelistedRange(status, listed);
   const restoreTo = timeOf(status.restoreTo);
   if (restoreTo < (backupState(input.state).archive?.pruned[status.storage ?? '']?.before ?? 0)) return {};
   const location = storageOf(input, status.storage)?.location;
@@ -101,7 +103,7 @@ export function archivedRangeEnd(
   const earlierStop = STOP_CODES.find((code) => code === status.rangeEndCode);
   const known = earlierStop ? withoutReason(status) : status;
   const isLater = compareEnds(last, known) > 0;
-  const range = withListedRange(isLater ? withListedRange(known, last) : known, listed);
+  const range = withRelistedRange(isLater ? withRange(status, withListedRange(known, last)) : known, listed);
   if (range.rangeEndReason !== undefined) return range;
   const stop = earlierStop ?? stopCode(input, backup, location);
   return stop === undefined ? range : { ...range, ...endedBy(knownEnd(stop)) };

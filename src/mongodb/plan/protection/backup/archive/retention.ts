@@ -12,7 +12,7 @@ import { type Safeguards, safeguardsOf } from '../catalog/retention.ts';
 import { recoveryWindow } from '../catalog/window.ts';
 import { destinationsOf } from '../destinations.ts';
 import { backupState, isContinuous, withBackup } from '../state.ts';
-import type { BackupStep } from '../types.ts';
+import type { BackupStep, FailedDeletion } from '../types.ts';
 
 /** The time from which the archive is kept. An older snapshot stays restorable, but loses its oplog. */
 export const archiveStart = (input: PlannerInput, { confirmed, held }: Safeguards): Millis =>
@@ -44,6 +44,12 @@ function pruningOf(input: PlannerInput): readonly BackupStep[] {
       : [],
   );
 }
+
+/** A single attempt may only have run out of time. */
+export const failedPruning = ({ state }: PlannerInput): readonly FailedDeletion[] =>
+  state.retries
+    .filter(({ action, failures }) => action === 'pruneOplog' && failures > 2)
+    .map(({ member: storage, message: error }) => ({ storage, error }));
 
 function withPruned(state: State, { storage, before }: StepOf<'pruneOplog'>, done: boolean): State {
   const { archive } = backupState(state);

@@ -198,7 +198,14 @@ export const allStoredBackups = perInput((input): readonly BackupRequest[] =>
 export const storedBackups = (input: PlannerInput): readonly BackupRequest[] =>
   allStoredBackups(input).filter((backup) => !isEarlier(input, backup));
 
-/** Those without a known problem. */
+/** Those, and the ones that are `Missing`. Retention reckons with their return, because a listing can be wrong. */
+export const completedBackups = perInput((input): readonly BackupRequest[] =>
+  backupsOf(input)
+    .filter((backup) => wasCompleted(backup.status) && !backup.deleting && !isEarlier(input, backup))
+    .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo)),
+);
+
+/** The stored backups without a known problem. */
 export const goodBackups = (input: PlannerInput): readonly BackupRequest[] =>
   storedBackups(input).filter(({ status }) => status.problem === undefined);
 

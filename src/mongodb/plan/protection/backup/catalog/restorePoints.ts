@@ -162,6 +162,12 @@ export function withListedRange(known: RangeEnd, listed: RangeEnd = {}): RangeEn
   return rangeFieldsOf(preferListed ? listed : known);
 }
 
+/** The same for the range in a status. If an earlier listing has ended it at missing segments, they may be back. */
+export function withRelistedRange(status: Status, listed: RangeEnd = {}): RangeEnd {
+  const mayReturn = status.continuous && ['SegmentLost', 'Other'].includes(status.rangeEndCode ?? '');
+  return withListedRange(mayReturn && compareEnds(listed, status) > 0 ? {} : status, listed);
+}
+
 export function withReplayLimit(
   range: RangeEnd,
   { status, replayLimit }: Pick<BackupRequest, 'status' | 'replayLimit'>,

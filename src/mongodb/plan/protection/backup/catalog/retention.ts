@@ -1,21 +1,25 @@
-/** Which backups and how much oplog are no longer kept. */
+/**
+ * Which backups and how much oplog are no longer kept. A storage can answer wrongly for a time, so a backup that seems missing or
+ * damaged replaces no other, and stays as long as it would if it were intact.
+ */
 
 import { DAY, type Millis } from '../../../../../base/units.ts';
 import { type PlannerInput, perInput } from '../../../core/planner.ts';
 import { isAutomatic, millisOf } from '../desired.ts';
-import { destinationsOf } from '../destinations.ts';
+import { type Destination, destinationsOf } from '../destinations.ts';
+import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import {
   backupsOf,
+  completedBackups,
   failedRuns,
   goodBackups,
   hasArchive,
   isEarlier,
-  mainBackups,
   storedBackups,
   wasChecked,
 } from './backups.ts';
-import { currentFailures, provenPredecessor } from './proofs.ts';
+import { currentFailures, hasFailedProof, provenPredecessor } from './proofs.ts';
 import { rangeEndOf } from './ranges.ts';
 import { timeOf } from './restorePoints.ts';
 import { recoveryWindow } from './window.ts';
@@ -44,32 +48,71 @@ const seedSources = (input: PlannerInput): readonly (BackupRequest | undefined)[
     .map(({ initialSync }) => backupsOf(input).find(({ name }) => name === initialSync?.backup));
 
 /** The last proven snapshot while proofs fail. Its oplog may be the only way to the times after it. */
-const heldForProofs = (input: PlannerInput): BackupRequest | undefined =>
-  currentFailures(goodBackups(input)).length > 0 ? provenPredecessor(goodBackups(input)) : undefined;
+const heldForProofs = (backups: readonly BackupRequest[]): BackupRequest | undefined =>
+  currentFailures(backups).length > 0 ? provenPredecessor(backups) : undefined;
 
 /** That snapshot, if retention would otherwise delete its oplog. */
 export function overdueForProofs(input: PlannerInput): BackupRequest | undefined {
-  const held = heldForProofs(input);
+  const held = heldForProofs(goodBackups(input));
   if (held === undefined || input.desired.backup?.pitr !== true) return undefined;
   const { confirmed } = safeguardsOf(input);
   const start = recoveryWindow(input, confirmed)?.start ?? windowStart(input, confirmed);
   return timeOf(held.status.restoreTo) < start ? held : undefined;
 }
 
+const isOnMain = ({ desired }: PlannerInput, { status }: BackupRequest): boolean =>
+  status.storage === desired.backup?.storage;
+
+/** The snapshots on the main storage whose oplog retention has not deleted. */
+function continuedSnapshots(input: PlannerInput): readonly BackupRequest[] {
+  const { pruned = {} } = backupState(input.state).archive ?? {};
+  return completedBackups(input)
+    .filter((backup) => hasArchive(backup) && isOnMain(input, backup))
+    .filter(({ status }) => timeOf(status.restoreTo) >= (pruned[status.storage ?? '']?.before ?? 0));
+}
+
+/** The snapshots that a restore to this time may read: the last sound one before it, and the doubtful ones since. */
+function basesAt(input: PlannerInput, time: Millis): readonly BackupRequest[] {
+  const earlier = continuedSnapshots(input).filter(({ status }) => timeOf(status.restoreTo) <= time);
+  const passed = earlier.filter(({ status }) => !hasFailedProof(status));
+  const sound = passed.findLastIndex(({ status }) => status.state === 'Succeeded' && !status.problem);
+  return passed.slice(Math.max(0, sound));
+}
+
+/** The snapshot that precedes the window may have failed its proof, or be on a storage that no longer gets the oplog. */
+const windowFallbacks = (
+  input: PlannerInput,
+  confirmed: readonly BackupRequest[],
+): readonly BackupRequest[] =>
+  isContinuous(input) ? basesAt(input, recoveryWindow(input, confirmed)?.start ?? 0) : [];
+
+/** A restore that reads another destination may turn to this one, for any time after its backup. */
+function restoreFallbacks(input: Destination): readonly BackupRequest[] {
+  const needed = input.elsewhere?.filter((backup) => backup.neededBy !== null && hasArchive(backup)) ?? [];
+  if (needed.length === 0) return [];
+  const from = Math.min(...needed.map(({ status }) => timeOf(status.restoreTo)));
+  const laterRanges = continuedSnapshots(input).filter(
+    ({ status }, index, all) =>
+      timeOf(status.restoreTo) > Math.max(from, timeOf(all[index - 1]?.status.restorableUntil)),
+  );
+  return [...basesAt(input, from), ...laterRanges];
+}
+
 /** A backup replaces an older one only after a storage check has found its files. */
-export const safeguardsOf = perInput(
-  (input): Safeguards => ({
-    confirmed: goodBackups(input).filter((backup) => wasChecked(input, backup)),
-    held: [
-      ...pitrBases(input),
-      ...seedSources(input),
-      heldForProofs(input),
-      ...backupsOf(input).filter(
-        (backup) => backup.neededBy !== null || (input.state.earlierData && isEarlier(input, backup)),
-      ),
-    ],
-  }),
-);
+export const safeguardsOf = perInput((input): Safeguards => {
+  const confirmed = goodBackups(input).filter((backup) => wasChecked(input, backup));
+  const held = [
+    ...pitrBases(input),
+    ...seedSources(input),
+    ...[goodBackups(input), completedBackups(input)].map(heldForProofs),
+    ...windowFallbacks(input, confirmed),
+    ...restoreFallbacks(input),
+    ...backupsOf(input).filter(
+      (backup) => backup.neededBy !== null || (input.state.earlierData && isEarlier(input, backup)),
+    ),
+  ];
+  return { confirmed, held };
+});
 
 export const expiredBackups = (input: PlannerInput): readonly BackupRequest[] =>
   destinationsOf(input).flatMap((each) => expiredOn(each, safeguardsOf(each)));
@@ -107,7 +150,7 @@ export function expiredOn(input: PlannerInput, { confirmed, held }: Safeguards):
   ]);
   const kept = new Set([
     ...held,
-    provenPredecessor(goodBackups(input)),
+    ...[goodBackups(input), completedBackups(input)].map(provenPredecessor),
     ...failedRuns(input),
     ...(window?.needed ?? []),
   ]);
@@ -126,10 +169,13 @@ function scheduleRuns(
 }
 
 /** The oldest backup that the schedules keep on the main storage; 0 until one of them has its full count. */
-function windowStart(input: PlannerInput, confirmed: readonly BackupRequest[]): Millis {
-  const kept = scheduleRuns(input, confirmed).map(({ runs, keep }) => ({
+const windowStart = (input: PlannerInput, confirmed: readonly BackupRequest[]): Millis =>
+  Math.min(oldestKept(input, confirmed), oldestKept(input, completedBackups(input)));
+
+function oldestKept(input: PlannerInput, backups: readonly BackupRequest[]): Millis {
+  const kept = scheduleRuns(input, backups).map(({ runs, keep }) => ({
     keep,
-    runs: runs.slice(-keep).filter(({ status }) => status.storage === input.desired.backup?.storage),
+    runs: runs.slice(-keep).filter((backup) => isOnMain(input, backup)),
   }));
   if (!kept.some(({ runs, keep }) => runs.length === keep)) return 0;
   return Math.min(
@@ -140,9 +186,9 @@ function windowStart(input: PlannerInput, confirmed: readonly BackupRequest[]): 
 /** The newest backup, and the one before it until oplog follows the newest. */
 function pitrBases(input: PlannerInput): readonly (BackupRequest | undefined)[] {
   if (input.desired.backup?.pitr !== true) return [];
-  const backups = mainBackups(input).filter(({ status }) => status.problem === undefined);
+  const backups = goodBackups(input).filter((backup) => isOnMain(input, backup));
   return [
-    mainBackups(input).at(-1),
+    completedBackups(input).findLast((backup) => isOnMain(input, backup)),
     backups.at(-1),
     backups.findLast((backup) => rangeEndOf(input, backup).restorableUntil),
   ];
@@ -151,7 +197,7 @@ function pitrBases(input: PlannerInput): readonly (BackupRequest | undefined)[] 
 /** The backup from which the oplog is kept. An older on-demand backup stays restorable, but loses its oplog. */
 export function oldestBase(input: PlannerInput, { confirmed, held }: Safeguards): BackupRequest | undefined {
   const start = windowStart(input, confirmed);
-  return mainBackups(input).find(
-    (backup) => timeOf(backup.status.restoreTo) >= start || held.includes(backup),
-  );
+  return completedBackups(input)
+    .filter((backup) => isOnMain(input, backup))
+    .find((backup) => timeOf(backup.status.restoreTo) >= start || held.includes(backup));
 }

@@ -3,7 +3,8 @@ import { DAY, type Millis } from '../../../../../base/units.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
-import { backupsOf, hasArchive, storedBackups } from './backups.ts';
+import { backupsOf, completedBackups, hasArchive } from './backups.ts';
+import { hasFailedProof } from './proofs.ts';
 import { timeOf } from './restorePoints.ts';
 
 /** A pause between two backups up to this length always counts in full. */
@@ -46,7 +47,9 @@ function startOfRemoved(input: PlannerInput, confirmed: readonly BackupRequest[]
   const ends = backupsOf(input)
     .filter(hasArchive)
     .map(({ status }) => timeOf(status.restorableUntil ?? status.restoreTo));
-  return Math.max(...ends) + window < Math.min(newest, input.now) ? newest : 0;
+  // An incomplete listing shortens the ranges.
+  const stops = Object.values(backupState(input.state).archive?.pruned ?? {}).map(({ leftAt = 0 }) => leftAt);
+  return Math.max(...ends, ...stops) + window < Math.min(newest, input.now) ? newest : 0;
 }
 
 /** Leaves out each backup on demand that lies within the range of an earlier snapshot. */
@@ -57,8 +60,9 @@ function withoutCovered(backups: readonly BackupRequest[]): readonly BackupReque
     const { spec, status } = backup;
     if (spec.schedule === undefined && timeOf(status.restoreTo) < coveredUntil) continue;
     needed.push(backup);
+    const isSound = status.state === 'Succeeded' && status.problem === undefined && !hasFailedProof(status);
     // A range outside the archive can stop growing without a reason, so it covers nothing.
-    if (status.problem === undefined && hasArchive(backup)) coveredUntil = timeOf(status.restorableUntil);
+    if (isSound && hasArchive(backup)) coveredUntil = timeOf(status.restorableUntil);
   }
   return needed;
 }
@@ -85,7 +89,7 @@ export function recoveryWindow(
   const start = isContinuous(input)
     ? baseTime(times, window, input.now)
     : startOfRemoved(input, confirmed, window);
-  const candidates = storedBackups(input).filter(
+  const candidates = completedBackups(input).filter(
     (backup) => isBase(backup) && timeOf(backup.status.restoreTo) >= start,
   );
   return { start, needed: withoutCovered(candidates) };

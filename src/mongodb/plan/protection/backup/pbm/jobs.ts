@@ -22,7 +22,7 @@ import { oldestBase, safeguardsOf } from '../catalog/retention.ts';
 import { databaseObstacle } from '../queue.ts';
 import { outdatedAgent } from '../snapshots/snapshots.ts';
 import { backupState, isContinuous, policyOf, withBackup, withUsedStorage } from '../state.ts';
-import type { BackupRequest, JobTask, QueuedBackup } from '../types.ts';
+import type { BackupRequest, FailedDeletion, JobTask, QueuedBackup } from '../types.ts';
 import { inventoryOf, usesPbm } from './agents.ts';
 import {
   bypassesPbm,
@@ -156,6 +156,25 @@ function deletionWait(input: PlannerInput, backup: BackupRequest): string | null
   return (
     configObstacle(input, storageNameOf(input, backup))?.message ?? failureOf(input, task) ?? 'queued in PBM'
   );
+}
+
+export function failedPbmDeletions(input: PlannerInput): readonly FailedDeletion[] {
+  const failed = (
+    task: PbmTask | null,
+    subject: Omit<FailedDeletion, 'error'>,
+  ): readonly FailedDeletion[] => {
+    const error = task && failureOf(input, task);
+    return error ? [{ ...subject, error }] : [];
+  };
+  if (input.state.retries.length === 0) return [];
+  return [
+    ...backupsOf(input)
+      .filter(isDeletable)
+      .flatMap((backup) =>
+        failed(deletionTask(input, backup), { storage: storageNameOf(input, backup), backup: backup.name }),
+      ),
+    ...failed(oplogPruning(input), { storage: policyOf(input)?.storage ?? '' }),
+  ];
 }
 
 export const PBM_JOBS = {
