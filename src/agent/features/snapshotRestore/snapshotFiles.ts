@@ -28,6 +28,10 @@ const MAX_WORKERS = 8;
 const MISSING =
   /does not exist|no such file|not found in|Unknown blob|no matching ID|failed to find snapshot/i;
 const DAMAGED = /ciphertext verification|invalid data|wrong (hash|data)|too short|decrypting|decompressing/i;
+/** A refusal says nothing about the files, even if it reads "The AWS Access Key Id you provided does not exist". */
+const REFUSED = /Access ?Denied|Access Key Id|Forbidden|Unauthorized|not authorized|token has expired/i;
+/** A restore ends with this error for each file of which it could download nothing, whatever the cause. */
+const NOT_WRITTEN = /[:;] (\/[^:;]+): (?:lchown|chmod|failed to restore timestamp) [^;]*no such file/;
 
 /** A part of the snapshot's files is not enough, or is not known to be. The message says why. */
 export class NeedsMoreFiles extends Error {
@@ -58,6 +62,7 @@ function classified(error: unknown): unknown {
   // A directory may be mounted on other hosts.
   if (kind === 'noRepository' || /no space left|quota exceeded|permission denied/i.test(message))
     return new RecoveryFailure('member', message);
+  if (REFUSED.test(message) || NOT_WRITTEN.test(message)) return error;
   if (!MISSING.test(message) && !DAMAGED.test(message)) return error;
   // These files belong to no single snapshot, and data that is not found may only be missing from the index.
   const isShared = REPAIRABLE.test(message) || message.includes('config or key');
@@ -206,6 +211,12 @@ export async function restoreFiles(
     onMessage: ({ bytes_restored: done, bytes_skipped: kept = 0 }) => {
       if (typeof done === 'number') context.progress('files', done + Number(kept), size);
     },
+  }).catch(async (error: unknown) => {
+    const file = error instanceof ResticError && NOT_WRITTEN.exec(error.message)?.[1];
+    if (!file) throw error;
+    // This fails at the file's first block, with the storage's own error.
+    await read(context, source, ['dump', contents.tree, file, '--target=/dev/null']);
+    throw new Error(`the download of ${file} failed, but the storage returned it when asked again`);
   });
   const large = wanted.filter((name) => sizeOf(contents, [name]) >= LARGE_FILE);
   await whileFlushing(
