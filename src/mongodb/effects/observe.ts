@@ -44,7 +44,7 @@ import type { ReconnectGrace } from './core/reconnectGrace.ts';
 import { observeReleases, type ReleaseDeps } from './core/releases.ts';
 import { externalLocks, observeAdoption } from './external/adoption/observe.ts';
 import { observeMigration } from './external/migration/observe.ts';
-import { observeDeletions } from './protection/backup/catalog/detachedBackups.ts';
+import { observeDeletions } from './protection/backup/catalog/failedDeletions.ts';
 import {
   type BackupDeps,
   cachedBackupInputs,

@@ -8,7 +8,7 @@ import type { Reconciler } from '../../../../../engine/provider.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
-import type { Observed, State } from '../../../../plan/core/types.ts';
+import type { State } from '../../../../plan/core/types.ts';
 import {
   isUnfinished,
   wasCompleted,
@@ -27,7 +27,7 @@ import { expiryOf } from '../../../../plan/protection/backup/catalog/retention.t
 import { completeStatus } from '../../../../plan/protection/backup/status.ts';
 import type { BackupStatus } from '../../../../plan/protection/backup/types.ts';
 import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../../../core/names.ts';
-import type { BackupDeps, ReconcilerDeps } from '../observe.ts';
+import type { ReconcilerDeps } from '../observe.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
 import { succeeded } from '../storage/storages.ts';
 import {
@@ -50,20 +50,6 @@ const ERROR_DELAY: Millis = waitingPeriod(MINUTE);
 interface Obstacle {
   readonly message: string;
   readonly isError?: true;
-}
-
-export function observeDeletions(
-  { backupIndex }: BackupDeps,
-  database: StoredObject,
-): Pick<Observed, 'failedDeletions'> {
-  const failedDeletions = backupIndex
-    .backupsNaming(database.metadata)
-    .flatMap(({ metadata: { name }, status }) =>
-      status?.deletionError
-        ? { backup: name, storage: status.storage ?? '', error: status.deletionError }
-        : [],
-    );
-  return failedDeletions.length === 0 ? {} : { failedDeletions };
 }
 
 export const detachedBackups = (deps: ReconcilerDeps): Reconciler => ({
