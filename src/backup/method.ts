@@ -6,8 +6,12 @@ import type { Cursor, SavedFile, SavedOplog } from './oplog/cursor.ts';
 import type { StorageFiles, StoredFile } from './storage/files.ts';
 import type { ListingCache } from './storage/listingCache.ts';
 
-/** Why the snapshot with this id cannot be restored. */
-export type Verdict = (id: string) => string | undefined;
+export interface Verdict {
+  /** Why the snapshot with this id cannot be restored. */
+  readonly problemOf: (id: string) => string | undefined;
+  /** Why the last check did not finish. The problems are then those of an earlier one. */
+  readonly failure?: string;
+}
 
 /** One database's directory in the listing of a storage. */
 export interface Directory {

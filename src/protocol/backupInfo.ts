@@ -17,6 +17,8 @@ export const backupInfo = object({
   profile: text.exactOptional(),
   /** Why a full restore of this successful backup would fail or differ from the source. */
   problem: text.exactOptional(),
+  /** Why the last check of a snapshot's repository did not finish. */
+  checkFailure: text.exactOptional(),
   sizeBytes: number,
   startedAt: number,
   finishedAt: number,

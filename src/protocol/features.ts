@@ -78,6 +78,7 @@ const LIMITATIONS = {
   partialSnapshots: 'measure or select the files of collections',
   copyGuard: "pace a collection restore, or check the other members' disks for it",
   proofs: 'prove snapshots',
+  readBack: 'read stored backups back',
   compaction: 'compact collections',
   expectReleases: 'look for the Percona releases that the control plane names',
   /** Archives the oplog as a replica set's only uploader, and samples a rehearsal without the profiler. */

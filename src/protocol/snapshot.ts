@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { type Bytes, formatBytes, GIB, HOUR, type Millis } from '../base/units.ts';
 import { backupOrigin } from './backupOrigin.ts';
 import { opTime } from './oplogRanges.ts';
+import { keyFiles } from './readBack.ts';
 import { databaseSettings } from './recordedSettings.ts';
 import { flag, list, number, object, record, secretText, text, time, type UnionOf } from './schema.ts';
 import { storage } from './storage.ts';
@@ -155,6 +156,8 @@ export const snapshotJobs = {
     backupMember: flag.exactOptional(),
     /** An earlier snapshot could not be restored, so the whole repository is read before its data is reused. */
     readData: flag,
+    /** With these, a repository that seems to be gone is continued. A new one would overwrite its config. */
+    keyFiles: keyFiles.exactOptional(),
     /** It is a part of a sharded cluster's snapshot, and writes no metadata. The `later` parts run at the same time. */
     part: z.enum(['first', 'later']).exactOptional(),
   },

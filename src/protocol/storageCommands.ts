@@ -6,6 +6,7 @@ import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { backupInfo } from './backupInfo.ts';
 import { checkedRanges } from './oplogRanges.ts';
 import { SEARCH_FIELDS, searchResult } from './oplogSearch.ts';
+import { keyFiles, READ_BACK_FIELDS, readBackResult } from './readBack.ts';
 import {
   flag,
   identifier,
@@ -72,7 +73,18 @@ export const storageCommand = union('kind', {
   /** Deletes the segments of the oplog archive, and the oplog chunks, that end before these times. */
   pruneOplog: { storage, before: number, chunksBefore: number, ...withoutSnapshots },
   /** Deletes one backup's files, also those of an unfinished one. */
-  deleteBackup: { storage, snapshots, backup: identifier },
+  deleteBackup: {
+    storage,
+    snapshots,
+    backup: identifier,
+    /** The restic snapshots of this backup, and those of the other Backups in its directory. */
+    resticIds: object({
+      own: list(identifier),
+      needed: list(identifier, Number.POSITIVE_INFINITY),
+    }).exactOptional(),
+  },
+  /** Reads a part of the snapshots and of the oplog archive, and checks their hashes. It continues in the background. */
+  readBack: { storage, snapshots, ...READ_BACK_FIELDS, keyFiles },
   /** Deletes the backups, snapshots, oplog chunks and markers directly at the prefix, and no other files. */
   purge: { storage, snapshots },
 });
@@ -105,6 +117,7 @@ const succeeded = {
   /** For `measureOplog`. */
   replayBytes: number.exactOptional(),
   search: searchResult.exactOptional(),
+  readBack: readBackResult.exactOptional(),
   /** For reading a `record`. Absent if the directory has none. */
   record: text.exactOptional(),
   /** For `check`. */

@@ -68,7 +68,11 @@ const positionAt = (header: Buffer, at: number): Position => ({
   term: header.readBigUInt64LE(at + 8),
 });
 
-const MARK_TEXT = 'Belay could not read the segment of this name. Delete this file to have it tried again.\n';
+export const markDamaged = (files: StorageFiles, segment: Segment): Promise<void> =>
+  files.write(
+    damageMarkOf(segment),
+    'Belay could not read the segment of this name, and reads it again later.\n',
+  );
 
 /**
  * Throws `DamagedFile` unless the contents are those that the segment's name states. The damage is marked on the storage, so that
@@ -83,7 +87,7 @@ export async function* framesOf(
     yield* checkedFrames(files, keys, segment);
   } catch (error) {
     // The reader may have no right to write.
-    if (isAlteredFile(error)) await files.write(damageMarkOf(segment), MARK_TEXT).catch(() => {});
+    if (isAlteredFile(error)) await markDamaged(files, segment).catch(() => {});
     throw error;
   }
   if (segment.fault === 'damaged') await files.remove(damageMarkOf(segment)).catch(() => {});

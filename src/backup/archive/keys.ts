@@ -25,7 +25,7 @@ import { keyFileOf } from './layout.ts';
 export class WrongKey extends Error {
   constructor(file: string) {
     super(
-      `the password of the BackupStorage does not open ${file}; put the previous password back into its Secret (${LINE_BREAK_HINT}). If the file is damaged, put back a copy, or delete it to begin a new archive`,
+      `the password of the BackupStorage does not open ${file}; put the previous password back into its Secret (${LINE_BREAK_HINT}). If the file is damaged, put back a copy, or move it away to begin a new archive`,
     );
   }
 }
@@ -48,7 +48,7 @@ export class ArchiveKeys {
   readonly #copies = new Map<string, Buffer>();
   readonly #onPutBack: ((file: string) => void) | undefined;
 
-  /** `onPutBack` is called when a missing key file has been written again. */
+  /** `onPutBack` is called when a missing or damaged key file has been written again. */
   constructor(set: string, password: Secret<string>, onPutBack?: (file: string) => void) {
     this.set = set;
     this.#onPutBack = onPutBack;
@@ -74,32 +74,40 @@ export class ArchiveKeys {
   /** Reads a key from the storage, which proves that a restore could. A missing or damaged file is replaced with an intact copy. */
   async open(files: StorageFiles, id: string): Promise<Secret<string>> {
     const key = keyFileOf(this.set, id);
-    const file = (await bounded(systemClock, files.read(key), MINUTE)) ?? (await this.#writeCopy(files, id));
-    const copy = this.#copies.get(id);
-    const isUnchanged = copy?.equals(file) === true;
-    const identity = (isUnchanged && this.#identities.get(id)) || (await this.#unwrap(file));
-    if (identity !== null) return this.#remember(id, identity, file);
-    if (copy === undefined || isUnchanged) throw new WrongKey(key);
-    const copied = this.#identities.get(id) ?? (await this.#unwrap(copy));
-    if (copied === null) throw new WrongKey(key);
-    // This password opens the earlier file, so the stored one has been damaged since.
-    await bounded(systemClock, files.write(key, copy), MINUTE);
-    return this.#remember(id, copied, copy);
+    const file = await bounded(systemClock, files.read(key), MINUTE);
+    if (file !== null) {
+      const isUnchanged = this.#copies.get(id)?.equals(file) === true;
+      const identity = (isUnchanged && this.#identities.get(id)) || (await this.#unwrap(file));
+      if (identity !== null) return this.#remember(id, identity, file);
+    }
+    const identity = await this.#writeCopy(files, id);
+    if (identity === null) throw file === null ? new MissingKey(key) : new WrongKey(key);
+    return identity;
+  }
+
+  /** Like `open`, with a copy that was kept elsewhere. Returns the file that has opened. */
+  async openWithCopy(files: StorageFiles, id: string, copy: Buffer | undefined): Promise<Buffer> {
+    if (copy !== undefined) this.#copies.set(id, copy);
+    await this.open(files, id);
+    return this.#copies.get(id)!;
   }
 
   /** Writes the known keys that are not among `stored`, and returns their ids. A bucket's lifecycle rule would delete them before their segments. */
   async putBack(files: StorageFiles, stored: readonly string[]): Promise<readonly string[]> {
-    const missing = [...this.#copies.keys()].filter((id) => !stored.includes(id));
-    for (const id of missing) await this.#writeCopy(files, id);
-    return missing;
+    const written: string[] = [];
+    for (const id of this.#copies.keys())
+      if (!stored.includes(id) && (await this.#writeCopy(files, id))) written.push(id);
+    return written;
   }
 
-  async #writeCopy(files: StorageFiles, id: string): Promise<Buffer> {
+  /** Writes only a copy that opens, because the copy may have been read wrong, and the stored file may be intact after all. */
+  async #writeCopy(files: StorageFiles, id: string): Promise<Secret<string> | null> {
     const [key, copy] = [keyFileOf(this.set, id), this.#copies.get(id)];
-    if (copy === undefined) throw new MissingKey(key);
+    const identity = copy && (this.#identities.get(id) ?? (await this.#unwrap(copy)));
+    if (!copy || !identity) return null;
     await bounded(systemClock, files.write(key, copy), MINUTE);
     this.#onPutBack?.(key);
-    return copy;
+    return this.#remember(id, identity, copy);
   }
 
   /** Null if the password does not open the file. */

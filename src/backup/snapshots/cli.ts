@@ -28,6 +28,7 @@ const INTERRUPT_GRACE: Millis = 5 * SECOND;
 const ERROR_LINES = 3;
 const RETRYING = /returned error, retrying after \S+: (.*)/;
 const RETRY_SUCCEEDED = /operation successful after \d+ retries/;
+const STACK_TRACE = /\n\S+\n\t\S+\.go:\d+.*/s;
 const THREAD_MEMORY: Bytes = 128 * MIB;
 const CONNECTION_MEMORY: Bytes = 96 * MIB;
 const MAX_CONNECTIONS = 8;
@@ -38,6 +39,8 @@ export interface Restic {
   readonly password: Secret<string>;
   /** A private directory for restic's cache and temporary files. */
   readonly workDirectory: string;
+  /** Where Belay itself serves the repository; see `guard.ts`. */
+  readonly guard?: { readonly port: number; readonly password: Secret<string> };
 }
 
 export interface ResticRun {
@@ -78,11 +81,12 @@ export class ResticOutOfMemory extends ResticError {}
 
 /** restic's manual recommends these settings to save memory. A filesystem gets two connections by default. */
 function limitsOf(
-  storage: StorageTarget,
+  { storage, guard }: Restic,
   budget: Bytes,
 ): { readonly option: string; readonly env: Record<string, string> } {
-  // rclone inherits the limits.
-  const [backend, memory] = usesRclone(storage) ? ['rclone', budget / 2] : ['s3', budget];
+  const backend = (guard && 'rest') || (usesRclone(storage) ? 'rclone' : 's3');
+  // rclone inherits the limits, and the guard holds a pack for each connection.
+  const memory = backend === 's3' ? budget : budget / 2;
   const most = (storage.type === 'sftp' && storage.maxConnections) || MAX_CONNECTIONS;
   return {
     option: `--option=${backend}.connections=${Math.max(2, workersWithin(memory, CONNECTION_MEMORY, most))}`,
@@ -96,8 +100,18 @@ function limitsOf(
 async function repositoryAccess({
   storage,
   workDirectory,
+  guard,
 }: Restic): Promise<{ readonly options: readonly string[]; readonly env: Record<string, string> }> {
   await requireMarker(storage);
+  if (guard)
+    return {
+      options: [],
+      env: {
+        RESTIC_REPOSITORY: `rest:http://127.0.0.1:${guard.port}/`,
+        RESTIC_REST_USERNAME: 'belay',
+        RESTIC_REST_PASSWORD: guard.password.reveal(),
+      },
+    };
   if (storage.type === 'filesystem')
     return { options: [], env: { RESTIC_REPOSITORY: join(storage.path, REPOSITORY) } };
   if (usesRclone(storage))
@@ -146,7 +160,7 @@ function errorText(line: string): string {
     readonly error?: { readonly message?: string };
     readonly item?: string;
   };
-  return [item, message ?? error?.message].filter(Boolean).join(': ');
+  return [item, message ?? error?.message].filter(Boolean).join(': ').replace(STACK_TRACE, '');
 }
 
 /** Returns the lines of JSON that restic printed. Throws `ResticError`, or the signal's reason once restic has exited. */
@@ -168,7 +182,7 @@ export async function runRestic(
   await mkdir(restic.workDirectory, { recursive: true, mode: 0o700 });
   const { options, env } = await repositoryAccess(restic);
   signal.throwIfAborted();
-  const limits = limitsOf(restic.storage, memory);
+  const limits = limitsOf(restic, memory);
   const allArguments = ['--json', limits.option, ...options, ...args];
   const child = spawn(...endingWithParent(restic.build.executable, allArguments), {
     cwd,

@@ -1,4 +1,4 @@
-/** Finds and removes damaged files of a repository. A file's name is the SHA-256 hash of its content, so this needs no password. */
+/** Finds the damaged locks and snapshot files of a repository. A file's name is the SHA-256 hash of its content, so this needs no password. */
 import { hash } from 'node:crypto';
 import { join, posix } from 'node:path';
 import { MINUTE, type Millis } from '../../base/units.ts';
@@ -24,10 +24,7 @@ interface Inspected {
 /** By location: the unreadable locks, and when this process first saw each. */
 const unreadableLocks = new Map<string, ReadonlyMap<string, Millis>>();
 
-async function inspect(
-  files: StorageFiles,
-  directory: 'locks' | 'keys' | 'snapshots',
-): Promise<readonly Inspected[]> {
+async function inspect(files: StorageFiles, directory: 'locks' | 'snapshots'): Promise<readonly Inspected[]> {
   const keys: string[] = [];
   for await (const { key } of files.list(`${REPOSITORY}/${directory}/`))
     if (FILE_ID.test(key)) keys.push(key);
@@ -68,21 +65,6 @@ export async function removeUnreadableLocks(
   }
   unreadableLocks.set(location, remaining);
   return [...remaining.keys()];
-}
-
-/** restic stops at a damaged key file, even if another would do. Renames those, and returns whether there were any. */
-export async function setAsideDamagedKeys(files: StorageFiles): Promise<boolean> {
-  const keys = await inspect(files, 'keys');
-  const damaged = keys.flatMap(({ key, data, intact }) => (intact || data === null ? [] : { key, data }));
-  if (damaged[0] !== undefined && !keys.some(({ intact }) => intact))
-    throw new Error(
-      `${damaged[0].key} is damaged, and no snapshot can be read without it; put back a copy, or move the directory ${REPOSITORY} away`,
-    );
-  for (const { key, data } of damaged) {
-    await files.write(`${key}.damaged`, data);
-    await files.remove(key);
-  }
-  return damaged.length > 0;
 }
 
 /** The restic snapshots whose own file is damaged. restic can neither restore nor forget them. */

@@ -1,5 +1,6 @@
 /** The file `NAME.snapshot.json`, beside the repository. */
 
+import { hash } from 'node:crypto';
 import { SECOND } from '../../base/units.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import { type SnapshotMetadata, snapshotMetadata } from '../../protocol/snapshot.ts';
@@ -10,12 +11,24 @@ export const SNAPSHOT_FILE = /^(?:(.*)\/)?(snapshot-[\w-]+)\.snapshot\.json$/;
 
 export const snapshotFile = (name: string): string => `${name}.snapshot.json`;
 
-/** Null if the file is missing or damaged. `name` may begin with a directory. */
-export const readSnapshotMetadata = (files: StorageFiles, name: string): Promise<SnapshotMetadata | null> =>
-  readParsed(files, snapshotFile(name), (data) => snapshotMetadata.parse(JSON.parse(String(data))));
+const checksumOf = (fields: unknown): string => hash('sha256', JSON.stringify(fields));
+
+/** Null if the file is missing or cannot be parsed. `name` may begin with a directory. Files from before 0.7.0 have no checksum. */
+export const readSnapshotMetadata = (
+  files: StorageFiles,
+  name: string,
+): Promise<(SnapshotMetadata & { readonly isAltered?: true }) | null> =>
+  readParsed(files, snapshotFile(name), (data) => {
+    const { checksum, ...fields } = JSON.parse(String(data));
+    const isAltered = checksum !== undefined && checksum !== checksumOf(fields);
+    return { ...snapshotMetadata.parse(fields), ...(isAltered && { isAltered }) };
+  });
 
 export const writeSnapshotMetadata = (files: StorageFiles, metadata: SnapshotMetadata): Promise<void> =>
-  files.write(snapshotFile(metadata.name), `${JSON.stringify(metadata, null, 2)}\n`);
+  files.write(
+    snapshotFile(metadata.name),
+    `${JSON.stringify({ ...metadata, checksum: checksumOf(metadata) }, null, 2)}\n`,
+  );
 
 /** The restic snapshots that a restore needs. */
 export const resticIdsOf = ({ id, cluster }: SnapshotMetadata): readonly string[] =>

@@ -9,14 +9,16 @@ import { LINE_BREAK_HINT } from '../../model/kinds/storagePassword.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import type { SnapshotRepository } from '../../protocol/snapshot.ts';
 import { storageLocation } from '../../protocol/storage.ts';
+import type { StorageCommand } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
 import type { Directory, StoredMethod, Verdict } from '../method.ts';
 import { archivedText, sampleArchived } from '../storage/coldStorage.ts';
+import { storageFailure } from '../storage/failure.ts';
 import { inBatches, type StorageFiles } from '../storage/files.ts';
 import { archivedBackup } from '../storage/listingCache.ts';
 import { REPOSITORY, type Restic, type ResticRun } from './cli.ts';
-import { damagedSnapshotFiles } from './damagedFiles.ts';
+import { CONFIG } from './keyFiles.ts';
 import {
   readSnapshotMetadata,
   resticIdsOf,
@@ -26,11 +28,13 @@ import {
 } from './metadata.ts';
 import { damagedSnapshots, forget, hasFailed, prune } from './repository.ts';
 import { keepReserve, releaseReserve } from './reserve.ts';
+import { repositoryKey } from './suspects.ts';
 
 /** The time without progress. */
 const CHECK_LIMIT: Millis = HOUR;
 /** A listing waits this long for a check, and then uses the result of the previous one. */
 const CHECK_WAIT: Millis = MINUTE;
+const DAMAGE_RECHECK: Millis = 6 * HOUR;
 
 export const WRONG_PASSWORD = `the password of the BackupStorage does not open the restic repository; put the previous password back into its Secret (${LINE_BREAK_HINT})`;
 
@@ -62,7 +66,11 @@ async function describeSnapshot(files: StorageFiles, key: string, sizes: Sizes):
   const exists = (id: string): boolean => sizes.has(`${directory}${REPOSITORY}/snapshots/${id}`);
   if (metadata?.name !== name || !resticIdsOf(metadata).every(exists)) return null;
   const config = `${directory}${REPOSITORY}/config`;
-  return { ...snapshotBackup(metadata), ...(!sizes.has(config) && { problem: `${config} is missing` }) };
+  const altered =
+    metadata.isAltered &&
+    `${key} does not match its checksum; put back a copy, or correct it and remove the field checksum`;
+  const problem = sizes.has(config) ? altered : `${config} is missing`;
+  return { ...snapshotBackup(metadata), ...(problem && { problem }) };
 }
 
 interface Check {
@@ -70,33 +78,58 @@ interface Check {
   fingerprint: string | null;
   running: Promise<void> | null;
   verdict: Verdict;
+  /** When the first and the last of the checks in a row began that have found damage. */
+  damage?: { readonly since: Millis; readonly at: Millis } | undefined;
 }
 
 /** By location. */
 const checks = new Map<string, Check>();
 
-/** Checks the repository if its files have changed. Never rejects. */
+/** Checks the repository if its files have changed. Damage may have been a wrong read, so it is checked again at growing intervals. Never rejects. */
 export async function checkSnapshots(
   tools: ResticTools,
   repository: SnapshotRepository,
   sizes: Sizes,
 ): Promise<Verdict> {
   const location = storageLocation(repository.storage);
-  const check = checks.get(location) ?? { fingerprint: null, running: null, verdict: () => undefined };
+  const check = checks.get(location) ?? {
+    fingerprint: null,
+    running: null,
+    verdict: { problemOf: () => undefined },
+  };
   checks.set(location, check);
   const hash = createHash('sha256').update(repository.password.reveal());
   for (const [key, size] of sizes)
     if (key.startsWith(`${REPOSITORY}/`) && !key.includes('/locks/')) hash.update(`${key} ${size}\n`);
   const fingerprint = hash.digest('hex');
-  if (check.fingerprint !== fingerprint)
-    check.running ??= verdictOf(tools, repository).then((verdict) => {
-      Object.assign(check, { running: null, fingerprint: verdict && fingerprint }, verdict && { verdict });
-    });
+  const [{ damage }, at] = [check, performance.now()];
+  const isExpired = damage && at - damage.at > Math.min((damage.at - damage.since) / 4, DAMAGE_RECHECK);
+  if (check.fingerprint !== fingerprint || isExpired)
+    check.running ??= findDamage(tools, repository)
+      .then(
+        (problemOf) => ({
+          fingerprint,
+          verdict: { problemOf: problemOf ?? (() => undefined) },
+          damage: problemOf && { since: damage?.since ?? at, at },
+        }),
+        (error: unknown) => {
+          const result = storageFailure(repository.storage, explained(error));
+          return {
+            fingerprint: null,
+            verdict: { ...check.verdict, ...(!result.ok && { failure: result.message }) },
+          };
+        },
+      )
+      .then((result) => void Object.assign(check, result, { running: null }));
   await bounded(systemClock, Promise.resolve(check.running), CHECK_WAIT).catch(() => {});
   return check.verdict;
 }
 
-async function verdictOf(tools: ResticTools, repository: SnapshotRepository): Promise<Verdict | null> {
+/** Undefined if all snapshots are intact. */
+async function findDamage(
+  tools: ResticTools,
+  repository: SnapshotRepository,
+): Promise<Verdict['problemOf'] | undefined> {
   const { measure, onSpawn } = childActivity();
   try {
     const damaged = await withRestic(tools, repository, (restic) =>
@@ -104,29 +137,40 @@ async function verdictOf(tools: ResticTools, repository: SnapshotRepository): Pr
         damagedSnapshots(restic, { signal, onSpawn }),
       ),
     );
+    if (damaged.length === 0) return undefined;
     return (id) =>
       damaged.some((short) => id.startsWith(short))
         ? 'some of its data is missing from the restic repository, or is damaged'
         : undefined;
   } catch (error) {
-    return hasFailed(error, 'wrongPassword') ? () => WRONG_PASSWORD : null;
+    if (hasFailed(error, 'wrongPassword')) return () => WRONG_PASSWORD;
+    throw error;
   }
 }
 
-/** restic prunes nothing while a snapshot's file is damaged. One that a backup needs stays, since a copy may be put back. */
-async function removeUnusedDamagedFiles(files: StorageFiles): Promise<void> {
-  const damaged = await damagedSnapshotFiles(files);
-  if (damaged.length === 0) return;
-  const needed: string[] = [];
-  for await (const { key } of files.list('', { shallow: true })) {
-    const name = SNAPSHOT_FILE.exec(key)?.[2];
-    if (name === undefined) continue;
-    const metadata = await readSnapshotMetadata(files, name);
-    // Unreadable metadata could name any of them.
-    if (metadata === null) return;
-    needed.push(...resticIdsOf(metadata));
-  }
-  for (const { id, key } of damaged) if (!needed.includes(id)) await files.remove(key);
+/** Says what to do about a lock or the password. It leaves out the age of a lock, which would change a status at each attempt. */
+function explained(error: unknown): unknown {
+  if (hasFailed(error, 'wrongPassword')) return new Error(WRONG_PASSWORD);
+  if (!hasFailed(error, 'locked')) return error;
+  const holder = / by PID \d+ on \S+/.exec((error as Error).message)?.[0] ?? '';
+  return new Error(
+    `the restic repository is in use${holder}; end that process unless it is Belay's. The lock of a killed process expires after 30 minutes`,
+  );
+}
+
+/** The restic snapshots of the listed metadata files. They include those of backups that the control plane does not know. */
+async function describedIds(files: StorageFiles): Promise<readonly string[]> {
+  const listed = await Array.fromAsync(files.list('', { shallow: true }));
+  const names = listed.flatMap(({ key }) => SNAPSHOT_FILE.exec(key)?.[2] ?? []);
+  const ids = (await inBatches(names, (name) => readSnapshotMetadata(files, name))).flatMap((each) =>
+    each ? resticIdsOf(each) : [],
+  );
+  // Metadata without a Backup and without its snapshot is shown nowhere, so it must not stop the pruning.
+  const exist = await inBatches(
+    ids,
+    async (id) => (await files.read(repositoryKey('snapshots', id))) !== null,
+  );
+  return ids.filter((_, index) => exist[index]);
 }
 
 /** The metadata goes first, so a partly deleted snapshot is never listed. */
@@ -134,53 +178,55 @@ export async function deleteSnapshot(
   tools: ResticTools,
   files: StorageFiles,
   repository: SnapshotRepository | null,
-  name: string,
+  { backup: name, resticIds }: Extract<StorageCommand, { readonly kind: 'deleteBackup' }>,
   run: ResticRun,
 ): Promise<void> {
   await files.remove(snapshotFile(name));
-  if ((await files.read(`${REPOSITORY}/config`)) === null) return;
+  // restic forgets only the snapshots that it can list and read.
+  for (const id of resticIds?.own ?? []) await files.remove(repositoryKey('snapshots', id));
+  if ((await files.read(CONFIG)) === null) return;
   if (repository === null)
     throw new Error('its data cannot be freed without the password in spec.encryption of the BackupStorage');
-  await removeUnusedDamagedFiles(files);
   await releaseReserve(files, repository.storage);
-  try {
-    await withRestic(tools, repository, async (restic) => {
-      await forget(restic, [name], run.signal);
-      await prune(restic, run);
-    });
-  } catch (error) {
-    if (hasFailed(error, 'locked'))
-      throw new Error(
-        'the restic repository is in use; the lock of a killed process expires after 30 minutes',
-      );
-    throw hasFailed(error, 'wrongPassword') ? new Error(WRONG_PASSWORD) : error;
-  }
+  await withRestic(tools, repository, async (restic) => {
+    await forget(restic, [name], run.signal);
+    await prune(restic, [...(resticIds?.needed ?? []), ...(await describedIds(files))], run);
+  }).catch((error: unknown) => Promise.reject(explained(error)));
   await keepReserve(files, repository.storage);
 }
 
 const OWN_FILES =
-  /^(?:restic\/(?:config$|reserve\b|(?:data|index|keys|locks|snapshots)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
+  /^(?:restic\/(?:config$|reserve\b|(?:data|index|keys|locks|snapshots|suspect)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
 
 async function listedVerdict({ files, path, cold, sizes, check }: Directory): Promise<Verdict | undefined> {
   // Snapshots share their files, and restic would take an archived one for damaged.
   const coldFiles = cold.filter(({ key }) => key.startsWith(`${path}${REPOSITORY}/`));
   const archived = await sampleArchived(files, coldFiles);
-  return archived ? () => archivedText(archived) : check?.(sizes);
+  return archived ? { problemOf: () => archivedText(archived) } : check?.(sizes);
 }
 
 async function listSnapshots(directory: Directory): Promise<readonly BackupInfo[]> {
   const { files, cache, sizes, matching } = directory;
-  const described = await inBatches(matching(SNAPSHOT_FILE), (file) => {
+  const described = await inBatches(matching(SNAPSHOT_FILE), async (file) => {
     const cached = { ...files, read: () => cache.read(files, file) };
-    return describeSnapshot(cached, file.key, sizes).catch(archivedBackup(file.key));
+    const describe = (from: StorageFiles): Promise<BackupInfo | null> =>
+      describeSnapshot(from, file.key, sizes).catch(archivedBackup(file.key));
+    const backup = await describe(cached);
+    // The cache may have kept a wrong read.
+    return backup === null || backup.problem ? describe(files) : backup;
   });
   if (described.length === 0) return [];
   const verdict = await listedVerdict(directory);
   return described
     .filter((backup) => backup !== null)
     .map((backup) => {
-      const problem = backup.snapshot && verdict && resticIdsOf(backup.snapshot).map(verdict).find(Boolean);
-      return problem ? { ...backup, problem } : backup;
+      const problem =
+        backup.snapshot && verdict && resticIdsOf(backup.snapshot).map(verdict.problemOf).find(Boolean);
+      return {
+        ...backup,
+        ...(problem && { problem }),
+        ...(verdict?.failure && { checkFailure: verdict.failure }),
+      };
     });
 }
 

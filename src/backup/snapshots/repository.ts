@@ -1,13 +1,24 @@
 /** Creates, checks and prunes a database's restic repository. */
 import { mkdtemp, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, posix } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { StorageFiles } from '../storage/files.ts';
+import type { SnapshotJob } from '../../protocol/snapshot.ts';
+import { inBatches, type StorageFiles } from '../storage/files.ts';
 import { withStorageProgress } from '../storage/open.ts';
-import { type Restic, ResticError, type ResticMessage, type ResticRun, runRestic } from './cli.ts';
-import { damagedSnapshotFiles, removeUnreadableLocks, setAsideDamagedKeys } from './damagedFiles.ts';
+import {
+  REPOSITORY,
+  type Restic,
+  ResticError,
+  type ResticMessage,
+  type ResticRun,
+  runRestic,
+} from './cli.ts';
+import { damagedSnapshotFiles, removeUnreadableLocks } from './damagedFiles.ts';
+import { guarded, SnapshotUnlisted } from './guard.ts';
+import { CONFIG, restoreKeyFiles, setAsideDamagedKeys } from './keyFiles.ts';
 import { keepReserve } from './reserve.ts';
+import { examine, listSuspects, markSalvaged, removeMarks, repositoryKey, type Suspect } from './suspects.ts';
 
 /** The lock of a process that was killed on another host is stale after 30 minutes. */
 const LOCK_WAIT: Millis = 35 * MINUTE;
@@ -15,6 +26,11 @@ const SHORT_ID_LENGTH = 8;
 const LOCK_RETRY: Millis = 5 * SECOND;
 /** The time without progress while Belay itself reads the repository. */
 const STALL_LIMIT: Millis = MINUTE;
+
+/** restic keeps a local copy of each pack that it salvages, so it gets only this many at once. */
+const SALVAGE_BATCH = 16;
+/** The share of a repository that may be unused. With restic's 5 %, a prune uploads more than a snapshot. */
+const MAX_UNUSED = '22%';
 
 export const hasFailed = (error: unknown, kind: ResticError['kind']): error is ResticError =>
   error instanceof ResticError && error.kind === kind;
@@ -84,9 +100,38 @@ async function check(restic: Restic, readData: boolean, run: ResticRun): Promise
   }
 }
 
+const idsOf = (suspects: readonly Suspect[]): readonly string[] => suspects.map(({ id }) => id);
+
+const suspectPacks = async (restic: Restic, { signal }: ResticRun): Promise<readonly Suspect[]> =>
+  (await withFiles(restic, signal, listSuspects)).filter(({ type }) => type === 'data');
+
+/** Makes the index list the stored packs, except the salvaged ones. */
+async function repairIndex(restic: Restic, run: UnlockedRun): Promise<void> {
+  const hidden = idsOf((await suspectPacks(restic, run)).filter(({ isSalvaged }) => isSalvaged));
+  await guarded(restic, { hidden }, (served) => runUnlocked(served, ['repair', 'index', '--no-cache'], run));
+}
+
+/** Copies the readable blocks of the packs that still read wrong, and removes those packs from the index. Their files stay. */
+async function salvage(restic: Restic, packs: readonly Suspect[], run: UnlockedRun): Promise<void> {
+  const altered: Suspect[] = [];
+  await withFiles(restic, run.signal, async (files) => {
+    for (const pack of packs) {
+      const state = await examine(files, pack.key, pack);
+      if (state === 'altered') altered.push(pack);
+      if (state === 'unreadable') await markSalvaged(files, pack.key);
+    }
+  });
+  if (altered.length === 0) return;
+  const cwd = await mkdtemp(join(restic.workDirectory, 'packs-'));
+  await guarded(restic, { hidden: [] }, (served) =>
+    runUnlocked(served, ['repair', 'packs', '--no-cache', ...idsOf(altered)], { ...run, cwd }),
+  ).finally(() => rm(cwd, { recursive: true, force: true }));
+  await withFiles(restic, run.signal, (files) => inBatches(altered, ({ key }) => markSalvaged(files, key)));
+}
+
 /**
- * Removes lost and damaged data from the index, so that the next snapshot stores it again. Returns false if the
- * repository was intact. Without `readData`, only the existence and size of the packs are checked.
+ * Removes lost and suspect data from the index, so that the next snapshot stores it again, and adds the packs that are back.
+ * It deletes no pack. Returns false if the repository was intact. Without `readData`, it reads only the packs that are suspect already.
  */
 export async function repairRepository(
   restic: Restic,
@@ -94,17 +139,65 @@ export async function repairRepository(
   run: UnlockedRun,
 ): Promise<boolean> {
   const broken = await check(restic, readData, run);
-  if (broken === null) return false;
-  if (await withFiles(restic, run.signal, setAsideDamagedKeys))
+  if (
+    broken !== null &&
+    (await withFiles(restic, run.signal, (files) => setAsideDamagedKeys(restic, files, run.signal)))
+  )
     return repairRepository(restic, readData, run);
-  await runUnlocked(restic, ['repair', 'index'], run);
-  if (broken.length === 0) return true;
-  // restic leaves a copy of each pack in its working directory.
-  const cwd = await mkdtemp(join(restic.workDirectory, 'packs-'));
-  await runUnlocked(restic, ['repair', 'packs', ...broken], { ...run, cwd }).finally(() =>
-    rm(cwd, { recursive: true, force: true }),
-  );
+  const suspects = await withFiles(restic, run.signal, async (files) => {
+    for (const id of broken ?? []) await examine(files, repositoryKey('data', id));
+    return (await listSuspects(files)).filter(({ type }) => type === 'data');
+  });
+  if (broken === null && suspects.length === 0) return false;
+  const pending = suspects.filter(({ isSalvaged }) => !isSalvaged);
+  const usesSuspects = async (): Promise<boolean> =>
+    (await guarded(restic, { hidden: idsOf(suspects) }, (served) => check(served, false, run))) !== null;
+  if (broken === null && pending.length === 0 && !(await usesSuspects())) return false;
+  // restic salvages nothing while a file of the index is damaged.
+  if (broken !== null && pending.length > 0) await repairIndex(restic, run);
+  while (pending.length > 0) await salvage(restic, pending.splice(0, SALVAGE_BATCH), run);
+  await repairIndex(restic, run);
   return true;
+}
+
+/** An interrupted `restic init` leaves a key without a config, which makes the next one fail. */
+async function removeUnfinishedRepository(files: StorageFiles): Promise<void> {
+  const keys: string[] = [];
+  for await (const { key } of files.list(`${REPOSITORY}/`)) {
+    if (!key.startsWith(`${REPOSITORY}/keys/`))
+      throw new Error(`${CONFIG} is missing; put it back, or move the directory ${REPOSITORY} away`);
+    keys.push(key);
+  }
+  for (const key of keys) await files.remove(key);
+}
+
+/** Repairs the repository before a snapshot, or creates it. */
+export async function prepareRepository(
+  restic: Restic,
+  { readData, keyFiles }: Pick<SnapshotJob, 'readData' | 'keyFiles'>,
+  run: UnlockedRun,
+): Promise<void> {
+  const { signal } = run;
+  try {
+    await repairRepository(restic, readData, run);
+  } catch (error) {
+    signal.throwIfAborted();
+    const known =
+      keyFiles &&
+      (await withFiles(restic, signal, (files) => restoreKeyFiles(restic, files, keyFiles, signal)));
+    if (known?.written.length) return void (await repairRepository(restic, readData, run));
+    if (known || !hasFailed(error, 'noRepository')) throw error;
+    await withFiles(restic, signal, removeUnfinishedRepository);
+    await runRestic(restic, ['init'], run);
+  }
+}
+
+/** A restore may need a suspect pack before its next turn to be read. */
+async function repairForReading(restic: Restic, run: ResticRun): Promise<boolean> {
+  await withFiles(restic, run.signal, async (files) => {
+    for (const suspect of await listSuspects(files)) await examine(files, suspect.key, suspect);
+  });
+  return repairRepository(restic, false, { ...run, lockWait: 0 });
 }
 
 /** Like `runRestic`, for a command that only reads. Repairs the index or the keys if they fail it, and runs it again. */
@@ -119,7 +212,7 @@ export async function runReading(
     if (!hasFailed(error, 'failed') || !REPAIRABLE.test(error.message)) throw error;
     const { output: _, onMessage: __, ...quiet } = run;
     // The storage may be read-only.
-    if (!(await repairRepository(restic, false, { ...quiet, lockWait: 0 }).catch(() => false))) throw error;
+    if (!(await repairForReading(restic, quiet).catch(() => false))) throw error;
     return runRestic(restic, args, run);
   }
 }
@@ -134,7 +227,9 @@ export async function damagedSnapshots(restic: Restic, run: ResticRun): Promise<
     current = /^snapshot (\w+) of /.exec(line)?.[1] ?? current;
     if (/^would (save new|delete empty) snapshot/.test(line)) damaged.push(current);
   };
-  await runRestic(restic, ['repair', 'snapshots', '--dry-run', '--no-lock'], { ...run, onText });
+  await guarded(restic, { hidden: [] }, (served) =>
+    runRestic(served, ['repair', 'snapshots', '--dry-run', '--no-lock'], { ...run, onText }),
+  );
   return damaged;
 }
 
@@ -145,16 +240,43 @@ export const forget = (restic: Restic, tags: readonly string[], signal: AbortSig
     lockWait: 0,
   });
 
-/** Deletes the data that no snapshot uses. */
-export async function prune(restic: Restic, options: ResticRun): Promise<void> {
+/** Once a prune has succeeded without the suspect packs, every block that a snapshot needs is in another pack. */
+async function pruneOnce(
+  restic: Restic,
+  needed: readonly string[],
+  option: string,
+  run: UnlockedRun,
+): Promise<void> {
+  const suspects = await suspectPacks(restic, run);
+  await guarded(restic, { hidden: idsOf(suspects), needed }, (served) =>
+    runUnlocked(served, ['prune', option], run),
+  );
+  await withFiles(restic, run.signal, (files) =>
+    inBatches(suspects, ({ key }) => files.remove(key).then(() => removeMarks(files, key))),
+  );
+}
+
+/**
+ * Deletes the data that no snapshot uses. While one of the `needed` snapshots is missing or damaged, nothing tells which data it
+ * uses, so all stays until it is back or has been deleted.
+ */
+export async function prune(restic: Restic, needed: readonly string[], options: ResticRun): Promise<void> {
   const run = { ...options, lockWait: 0 };
   try {
-    await runUnlocked(restic, ['prune'], run);
+    await pruneOnce(restic, needed, `--max-unused=${MAX_UNUSED}`, run);
   } catch (error) {
-    if (!hasFailed(error, 'failed') || error.killed) throw error;
-    // restic refuses while a snapshot is damaged. Deleting that one frees the space.
-    if ((await damagedSnapshots(restic, run)).length > 0) return;
+    if (error instanceof SnapshotUnlisted) return;
+    if (run.signal.aborted || (error instanceof ResticError && (error.kind !== 'failed' || error.killed)))
+      throw error;
+    const damaged = await damagedSnapshots(restic, run);
+    const isDamaged = (id: string): boolean => damaged.some((short) => id.startsWith(short));
+    if (needed.some(isDamaged)) return;
+    // The others are left from snapshots that did not finish.
+    await withFiles(restic, run.signal, async (files) => {
+      for await (const { key } of files.list(`${REPOSITORY}/snapshots/`))
+        if (isDamaged(posix.basename(key))) await files.remove(key);
+    });
     // A full storage has no room for repacking.
-    await runUnlocked(restic, ['prune', '--max-repack-size=0'], run);
+    await pruneOnce(restic, needed, '--max-repack-size=0', run);
   }
 }

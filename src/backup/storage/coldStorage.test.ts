@@ -88,7 +88,7 @@ test('snapshots are marked, and restic checks nothing, while files of their repo
   const packs = Array.from({ length: 1000 }, (_, index) => `restic/data/00/${index}`);
   const keys = [snapshotFile(name), 'restic/config', `restic/snapshots/${id}`, ...packs];
   const stored = new Map<string, Buffer>();
-  const [isArchived, check] = [vi.fn(async () => false), vi.fn(async () => () => undefined)];
+  const [isArchived, check] = [vi.fn(async () => false), vi.fn(async () => ({ problemOf: () => undefined }))];
   const files = {
     list: () => keys.map((key) => ({ key, size: 9, version: '', cold: key.includes('/data/') })),
     read: async (key: string) => stored.get(key) ?? null,

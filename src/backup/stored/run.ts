@@ -12,7 +12,7 @@ import type { Directory } from '../method.ts';
 import { deleteBackup, pruneOplog, savedSpace, verifyBackup } from '../methods.ts';
 import { searchOplog } from '../search/searches.ts';
 import type { ResticRun } from '../snapshots/cli.ts';
-import { checkSnapshots, deleteSnapshot, type ResticTools } from '../snapshots/method.ts';
+import { checkSnapshots, deleteSnapshot, type ResticTools, withRestic } from '../snapshots/method.ts';
 import { storageFailure } from '../storage/failure.ts';
 import { inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { listingCacheOf } from '../storage/listingCache.ts';
@@ -20,6 +20,7 @@ import { requireMarker, runMarkerCommand } from '../storage/marker.ts';
 import { openStorage, withStorage, withStorageProgress } from '../storage/open.ts';
 import { deleteBackups, listBackups, RECORD_FILE } from './backups.ts';
 import { checkFiles, tryRestic, withTestFiles } from './check.ts';
+import { ReadBack } from './readBack.ts';
 
 export { openStorage, withStorage, withStorageProgress };
 
@@ -27,6 +28,7 @@ export { openStorage, withStorage, withStorageProgress };
 const SFTP_CONNECTIONS = 4;
 /** The time without progress of a command in the background. */
 const STALL_LIMIT: Millis = HOUR;
+const READ_STALL_LIMIT: Millis = 10 * MINUTE;
 /** How long a finished check waits to be collected. */
 const RESULT_KEPT: Millis = 10 * MINUTE;
 const background = new Map<string, Promise<StorageResult>>();
@@ -51,7 +53,8 @@ export async function runStorageCommand(
     return withTestFiles(run(command, tools, timeoutMillis, fenced));
   const work = backgroundWork(command);
   if (work === null) return run(command, tools, timeoutMillis, fenced);
-  const key = JSON.stringify(command);
+  // The other Backups may change while a deletion runs.
+  const key = JSON.stringify({ ...command, resticIds: undefined });
   const forget = (): unknown => background.get(key) === running && background.delete(key);
   const running: Promise<StorageResult> =
     background.get(key) ?? run(command, tools, null).finally(() => setTimeout(forget, RESULT_KEPT).unref());
@@ -64,6 +67,7 @@ export async function runStorageCommand(
 /** Null for a command that does not continue in the background. */
 function backgroundWork(command: StorageCommand): string | null {
   if (command.kind === 'verify') return `reading backup ${command.backup} and its oplog`;
+  if (command.kind === 'readBack') return 'reading the backups back';
   if (command.kind === 'extendLocks') return 'extending the locks';
   return command.kind === 'deleteBackup' && isSnapshotName(command.backup) ? 'pruning' : null;
 }
@@ -97,14 +101,19 @@ async function run(
               lockedUntil: await bucket.extendLocks(command.folders, () => advance?.()),
             };
       }
-      files = await openStorage(storage, signal, command.kind === 'deleteBackup' ? 1 : SFTP_CONNECTIONS);
+      files = await openStorage(
+        storage,
+        signal,
+        ['deleteBackup', 'readBack'].includes(command.kind) ? 1 : SFTP_CONNECTIONS,
+      );
       if (advance) files = withReadProgress(files, advance);
       // The mount may have gone meanwhile, and then the files only seemed to be absent.
       return dispatch(files, command, tools, { signal, onSpawn }).finally(() => requireMarker(storage));
     };
     if (timeoutMillis !== null) return await bounded(systemClock, work(), timeoutMillis);
     const what = backgroundWork(command) ?? command.kind;
-    return await whileProgressing({ what, limit: STALL_LIMIT, measure }, ({ advance }) => work(advance));
+    const limit = command.kind === 'readBack' ? READ_STALL_LIMIT : STALL_LIMIT;
+    return await whileProgressing({ what, limit, measure }, ({ advance }) => work(advance));
   } catch (error) {
     return storageFailure(storage, error);
   } finally {
@@ -151,12 +160,19 @@ async function dispatch(
         ? { ...done, restic: await tryRestic(tools, storage) }
         : done;
     }
+    case 'readBack': {
+      if (repository === undefined) throw new Error('the backups cannot be read without the password');
+      const readBack = await withRestic(tools, repository, (restic) =>
+        new ReadBack(restic, files, command, resticRun.signal).run(),
+      );
+      return { ...done, readBack };
+    }
     case 'pruneOplog':
       await pruneOplog(files, command.before, command.chunksBefore);
       return done;
     case 'deleteBackup':
       if (isSnapshotName(command.backup))
-        await deleteSnapshot(tools, files, repository ?? null, command.backup, resticRun);
+        await deleteSnapshot(tools, files, repository ?? null, command, resticRun);
       else await deleteBackup(files, command.backup);
       return done;
     case 'purge':

@@ -26,6 +26,8 @@ const ALERTS = {
   WorkStuck: ['warning', 'WorkStuck', 0, 'index build or balancing stuck', 'no index build or chunk migration is stuck'],
   BackupFailing: ['warning', 'Backup', 1, 'backup failed', 'backups are no longer failing'],
   BackupOverdue: ['warning', 'Backup', 0, 'backup overdue', 'no backup is overdue'],
+  BackupsDamaged: ['warning', 'BackupsDamaged', 0, 'stored backups damaged', 'no stored backup is known to be damaged'],
+  ReadBackFailing: ['warning', 'ReadBackFailing', 0, 'stored backups not checked', 'the stored backups are read back again'],
   ArchiveOplogRunningOut: ['critical', 'Archive', 1, 'restorable range at risk', 'the oplog is no longer about to overwrite entries that are not archived'],
   ArchiveBehind: ['warning', 'Archive', 0, 'recent writes not restorable', 'the oplog archive is no longer behind'],
   RestorableRangeEnded: ['warning', 'RestorableRangeEnded', 0, 'gap in the restorable range', 'new writes can be restored again'],

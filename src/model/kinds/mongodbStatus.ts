@@ -9,6 +9,7 @@ import { oplogFileSchema } from './oplogFile.ts';
 import { patchStatusSchema } from './patches.ts';
 import { proofSummarySchema } from './proof.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
+import { readBackSummarySchema } from './readBack.ts';
 import { remedySchema, statusProblemSchema } from './statusProblem.ts';
 
 /** Where a member stands in its life. */
@@ -269,6 +270,10 @@ const backupSummary = z.strictObject({
 });
 
 const backupSummarySchema = backupSummary.extend({
+  readBack: z
+    .array(readBackSummarySchema)
+    .optional()
+    .describe('How far the stored files have been read back, for each storage.'),
   destinations: z
     .array(
       z.strictObject({

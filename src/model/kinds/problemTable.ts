@@ -259,6 +259,9 @@ const WARNINGS = {
   ...group({ ...WARNING, category: 'Backup' }, {
     NoBackup: 'The database has no usable backup.',
     SnapshotQueued: ['A snapshot cannot start.', { reason: 'SnapshotWaiting' }],
+    SnapshotsDamaged: ['Snapshots need stored files that are missing or damaged.', { alert: 'BackupsDamaged', delay: HOUR }],
+    BackupFilesDamaged: ['A segment of the oplog archive, a key file or the metadata of a snapshot reads wrong.', { alert: 'BackupsDamaged', delay: HOUR }],
+    ReadBackFailing: ['The stored files cannot all be read back, or not within their period.', { alert: 'ReadBackFailing', delay: HOUR }],
     SnapshotsSuspect: 'Snapshots come from a member with damaged files, and no drill has validated them.',
     SnapshotStallsWrites: 'The next snapshot will stall writes.',
     ClockSkew: ['Recent writes cannot be restored by their time, because a clock was wrong.', { alert: 'ClockSkew', delay: 0 }],

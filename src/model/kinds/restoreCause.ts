@@ -17,6 +17,10 @@ export const restoreCauseSchema = z
       .describe(
         "The backup's own contents, a file that all snapshots share, an altered or a missing part of the saved oplog, an error in replaying it, nothing that is stored, or not known.",
       ),
+    inSharedFiles: z
+      .boolean()
+      .optional()
+      .describe('Stored files read wrong that other snapshots may need too.'),
     from: timestampText()
       .optional()
       .describe('Time of the last entry before the damage, or of the entry that could not be replayed.'),

@@ -1,5 +1,6 @@
 /** Starts the work that runs beside the reconciles of databases: schedules, records, incidents, notifications and metric history. */
 
+import { ReadBackScheduler } from '../features/backups/readBack.ts';
 import { drillReconciler } from '../features/drills/reconciler.ts';
 import { scheduleDrills } from '../features/drills/schedule.ts';
 import { startHistory } from '../features/history/start.ts';
@@ -34,6 +35,8 @@ export function startBackgroundWork(
   );
   const records = new RecordKeeper({ ...core, provider });
   producers.defer(() => records.close());
+  const readBack = new ReadBackScheduler({ ...core, provider });
+  producers.defer(() => readBack.close());
   producers.defer(scheduleDrills(core));
   producers.defer(collectIndexUse(core));
   resources.defer(startHistory(core, options.metricHistory !== false));

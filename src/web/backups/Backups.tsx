@@ -124,6 +124,17 @@ function Summary({ database }: DatabaseProps): ReactNode {
             otherwise="Never"
           />
         </Stat>
+        {backup?.readBack && (
+          <Stat
+            label="All files read"
+            tone={backup.readBack.some(({ suspectFiles }) => suspectFiles > 0) ? 'bad' : undefined}
+          >
+            <Ago
+              time={backup.readBack.map(({ completeSince = '' }) => completeSince).sort()[0] || undefined}
+              otherwise="Not yet"
+            />
+          </Stat>
+        )}
         <Stat label="Recovery time">
           {drills?.lastProven ? formatDuration(drills.lastProven.recoveryMillis) : 'Unknown'}
         </Stat>

@@ -81,7 +81,7 @@ test('restic and listings keep to maxConnections', async () => {
     await runUnlocked(restic, ['backup', `--tag=${name}`, '--pack-size=4', data], run);
   }
   await forget(restic, ['first'], run.signal);
-  await prune(restic, run);
+  await prune(restic, [], run);
   expect(await repairRepository(restic, true, run)).toBe(false);
   await runRestic(restic, ['restore', `latest:${data}`, `--target=${target}`, '--no-lock'], run);
   expect(readFileSync(join(target, 'first')).equals(readFileSync(join(data, 'first')))).toBe(true);

@@ -67,7 +67,7 @@ function classified(error: unknown): unknown {
   // These files belong to no single snapshot, and data that is not found may only be missing from the index.
   const isShared = REPAIRABLE.test(message) || message.includes('config or key');
   const damage = isShared ? ({ code: 'RepositoryDamaged' } as const) : BACKUP_UNUSABLE;
-  const cause = showsHostError(message) ? UNRELATED : damage;
+  const cause = showsHostError(message) ? UNRELATED : { ...damage, inSharedFiles: true };
   return new RecoveryFailure('source', `the snapshot is missing or damaged: ${message}`, cause);
 }
 

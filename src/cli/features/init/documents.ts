@@ -111,7 +111,9 @@ spec:
   backup:
     storage: ${scalar(settings.storage)}
     recoveryWindow: ${scalar(settings.recoveryWindow)}  # any moment of this period can be restored
-${copyFields(settings)}    drill:
+${copyFields(settings)}    proof:
+      readBackPeriod: 7d  # every stored byte is downloaded and checked once in this period
+    drill:
       cron: "0 4 * * sun"  # a weekly test restore, in UTC
       timeLimit: auto
 ${target.kubernetes ? inPods(target.name, settings.storage) : onHosts(settings)}`;

@@ -13,6 +13,7 @@ import { changeText, regressionCount } from '../../../model/display/rehearsalTex
 import type { MongoDBStatus } from '../../../model/index.ts';
 import type { BucketProtection } from '../../../model/kinds/backupStorage.ts';
 import type { ProofSummary } from '../../../model/kinds/proof.ts';
+import type { ReadBackSummary } from '../../../model/kinds/readBack.ts';
 import {
   accountText,
   NO_OMISSIONS,
@@ -258,6 +259,10 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
       'Proof',
       shown(backup.proof, ({ state, backup, message }) => `${PROOF_WORDS[state]}: ${backup}: ${message}`),
     ],
+    ...repeated(
+      'Read back',
+      (backup.readBack ?? []).map((each) => readBackText(each, now)),
+    ),
     [
       'Last proven',
       proven
@@ -268,6 +273,16 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
     ['Next drill', drills.next && moment(drills.next)],
     ...(backup.destinations ?? []).map((each) => destinationField(each, drills, now)),
   ];
+}
+
+function readBackText(summary: ReadBackSummary, now: Millis): string {
+  const { storage, since, readBytes, totalBytes, completeSince, suspectFiles } = summary;
+  const parts = [
+    `${storage}: ${formatBytes(readBytes)} of ${formatBytes(totalBytes)} since ${ago(since, now)}`,
+    completeSince && completeSince !== since && `everything since ${ago(completeSince, now)}`,
+    suspectFiles > 0 && `${formatCount(suspectFiles, 'file')} read wrong`,
+  ];
+  return parts.filter(Boolean).join('; ');
 }
 
 type Destination = NonNullable<NonNullable<MongoDBStatus['backup']>['destinations']>[number];

@@ -14,6 +14,7 @@ import { timingOf } from '../../../model/kinds/timing.ts';
 import { parseKeyfile, renderKeyfile } from '../../../model/mongodb/keyfile.ts';
 import type { OwnerMarker } from '../../../protocol/facts.ts';
 import type { Login } from '../../../protocol/goalConfig.ts';
+import type { KeyFiles } from '../../../protocol/readBack.ts';
 import type { CaInfo } from '../../../protocol/trust.ts';
 import type { CertificateAuthority, Secrets } from '../../../security/types.ts';
 import { requiredNames } from '../../plan/core/certificates/publicNames.ts';
@@ -27,6 +28,7 @@ import {
   databaseCaSecret,
   importedKeySecret,
   keyFileSecret,
+  keyFilesSecret,
   memberCertificateSecret,
   ownerKeySecret,
   recoverySecrets,
@@ -181,6 +183,12 @@ export class Credentials {
   async certificateInUse(uid: string, member: string): Promise<MemberCertificate> {
     const ca = await this.#cas.read(uid);
     return this.#given(ca, read(await this.#existing(memberCertificateSecret(uid, member))), false);
+  }
+
+  /** Undefined until the directory has been read back once. */
+  async keyFiles(uid: string, storage: string, directory: string): Promise<KeyFiles | undefined> {
+    const copies = await this.#secrets.get(keyFilesSecret(uid, storage, directory));
+    return copies === null ? undefined : JSON.parse(copies.reveal());
   }
 
   /** A missing secret is never regenerated, because it would not match the database. */

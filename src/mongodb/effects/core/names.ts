@@ -16,6 +16,8 @@ export const OPERATION_TARGET_LABEL = 'belay.dev/mongodb';
 export const REQUESTED_BY_ANNOTATION = 'belay.dev/requested-by';
 /** Annotation on an Operation: cancellation was requested. */
 export const CANCEL_ANNOTATION = 'belay.dev/cancel-requested';
+/** Annotation on a Backup: how far the files of its directory have been read back. */
+export const READ_BACK_ANNOTATION = 'belay.dev/read-back';
 /** Set by `belay delete --keep-volumes`, and removed when the cluster resumes. */
 export const KEPT_ANNOTATION = 'belay.dev/kept-by-delete';
 /** A JSON array of admission warnings, which the status repeats. */
@@ -28,6 +30,9 @@ export const DATABASE_CAS = 'database-cas/';
 export const databaseCaSecrets = (uid: string): string => `${DATABASE_CAS}${uid}/`;
 export const databaseCaSecret = (uid: string): string => `${databaseCaSecrets(uid)}ca`;
 export const keyFileSecret = (uid: string): string => `clusters/${uid}/keyfile`;
+/** Copies of the encrypted files that open the backups in one directory of a storage. */
+export const keyFilesSecret = (uid: string, storage: string, directory: string): string =>
+  `clusters/${uid}/key-files/${storage}/${directory}`;
 /** The key that an adopted replica set had. */
 export const importedKeySecret = (uid: string): string => `clusters/${uid}/imported-key`;
 /** HMAC key behind the owner markers and the rotated keyfile keys. It never leaves the control plane. */

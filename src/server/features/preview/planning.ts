@@ -1,6 +1,7 @@
 /** `?dryRun=plan`: runs the planner on a current observation without writing. */
 
 import type { PlanAnswer, PlannedSteps } from '../../../api/preview.ts';
+import { equalValues } from '../../../base/equal.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { isMap } from '../../../model/schema/paths.ts';
@@ -16,6 +17,7 @@ import { rangeWarnings } from '../../../mongodb/plan/preview/archive.ts';
 import { withBackupPreview } from '../../../mongodb/plan/preview/backup.ts';
 import { cutoverWarnings, withMigrationPreview } from '../../../mongodb/plan/preview/migration.ts';
 import { type DetailedPreview, detailedPreview } from '../../../mongodb/plan/preview/preview.ts';
+import { monthlyDownloads } from '../../../mongodb/plan/protection/backup/catalog/readBackStatus.ts';
 import { conversionWarnings } from '../../../mongodb/plan/protection/backup/conversion.ts';
 import { uncheckedWarnings } from '../../../mongodb/plan/status/buildWarnings.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -151,6 +153,16 @@ export async function planOperation(
 const backupWarnings = (scene: PlannerInput): PlanAnswer['warnings'] =>
   conversionWarnings(scene).map(({ message }) => ({ path: 'spec.backup', message }));
 
+/** Only a plan that changes the backups repeats their cost. */
+const downloadWarnings = (
+  scene: PlannerInput,
+  { spec }: StoredObject<'MongoDB'>,
+  current: StoredObject | null,
+): PlanAnswer['warnings'] =>
+  isKind(current, 'MongoDB') && equalValues(current.spec.backup, spec.backup)
+    ? []
+    : monthlyDownloads(scene).map((message) => ({ path: 'spec.backup.proof.readBackPeriod', message }));
+
 /** Keeps the diff readable. */
 const MAX_CHANGES = 50;
 
@@ -179,6 +191,7 @@ async function previewOf(
       ...uncheckedWarnings(scene).map(({ message }) => ({ path: 'spec.version', message })),
       ...patchNotices(scene).map((message) => ({ path: 'spec.maintenance.patches', message })),
       ...backupWarnings(scene),
+      ...downloadWarnings(scene, object, current),
       ...rangeWarnings(scene, preview.steps),
       ...warnings,
     ],

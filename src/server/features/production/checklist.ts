@@ -9,7 +9,7 @@ import * as shared from './installationChecks.ts';
 import { memory } from './memoryCheck.ts';
 import { type Database, fullName, type Installation } from './observe.ts';
 import * as oneMachine from './oneMachine.ts';
-import { backupCopies } from './storageChecks.ts';
+import { backupCopies, readBack } from './storageChecks.ts';
 
 const MAX_FINDINGS = 20;
 
@@ -53,7 +53,7 @@ const CHECKS = {
   drill: ['a recent drill succeeded, and the next is scheduled', each(database.drill)],
   alerts: ['a tested destination gets all alerts', shared.alerts],
   'state-backup': ['the control plane has a current backup', shared.stateBackup],
-  advice: ['further recommendations, which fail nothing', shared.advice, builds.updates],
+  advice: ['further recommendations, which fail nothing', shared.advice, builds.updates, each(readBack)],
 } as const satisfies Record<string, readonly [requirement: string, ...Check[]]>;
 
 type CheckId = keyof typeof CHECKS;

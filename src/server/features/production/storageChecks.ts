@@ -2,6 +2,9 @@
 import type { ProductionFinding } from '../../../api/production.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
+import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
+import { timeOf } from '../../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
+import { millisOf } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { type Database, type Installation, storageOf } from './observe.ts';
 
 type Storage = StoredObject<'BackupStorage'>;
@@ -40,4 +43,27 @@ export function backupCopies(database: Database, installation: Installation): re
       fix: 'use an S3 bucket with Object Lock in compliance mode, and set spec.extendLocks of its BackupStorage',
     });
   return findings;
+}
+
+/** Warns about each storage on which damage could stay unnoticed for a whole recovery window. */
+export function readBack(
+  { spec: { backup }, status }: Database,
+  { now }: Installation,
+): readonly ProductionFinding[] {
+  if (!backup?.enabled || backup.recoveryWindow === undefined) return [];
+  const destinations = [backup, ...(backup.copies ?? [])];
+  const period = millisOf(backup.proof?.readBackPeriod, Number.POSITIVE_INFINITY);
+  const cron = backup.drill?.cron;
+  const drillInterval = cron
+    ? nextCronRun(cron, nextCronRun(cron, now)) - nextCronRun(cron, now)
+    : Number.POSITIVE_INFINITY;
+  return destinations.flatMap(({ storage, recoveryWindow = backup.recoveryWindow }) => {
+    const lastRound = status?.backup?.readBack?.find((each) => each.storage === storage)?.completeSince;
+    const shortest = Math.min(period, drillInterval, now - timeOf(lastRound));
+    if (shortest <= millisOf(recoveryWindow)) return [];
+    return {
+      message: `neither Belay's checks nor a drill read all of its backups on ${storage} within the recovery window`,
+      fix: `set spec.backup.proof.readBackPeriod to ${recoveryWindow} or less; belay plan shows the monthly download`,
+    };
+  });
 }

@@ -14,7 +14,12 @@ import {
 } from '../../../../backup/snapshots/cli.ts';
 import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../../backup/snapshots/metadata.ts';
 import { WRONG_PASSWORD } from '../../../../backup/snapshots/method.ts';
-import { forget, hasFailed, repairRepository, runUnlocked } from '../../../../backup/snapshots/repository.ts';
+import {
+  forget,
+  hasFailed,
+  prepareRepository,
+  runUnlocked,
+} from '../../../../backup/snapshots/repository.ts';
 import { archivedText, sampleArchived } from '../../../../backup/storage/coldStorage.ts';
 import { listFiles, type StorageFiles } from '../../../../backup/storage/files.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
@@ -214,13 +219,7 @@ class Snapshot {
     if (this.#job.part === 'later') return;
     this.#report('checking the repository');
     if (this.#job.readData) await this.#refuseArchived();
-    try {
-      await repairRepository(restic, this.#job.readData, this.#waitingRun);
-    } catch (error) {
-      if (!hasFailed(error, 'noRepository')) throw error;
-      await this.#removeUnfinishedRepository();
-      await runRestic(restic, ['init'], this.#waitingRun);
-    }
+    await prepareRepository(restic, this.#job, this.#waitingRun);
   }
 
   /** The new snapshot would depend on the archived files, or a repair would drop them from the index. */
@@ -231,21 +230,6 @@ class Snapshot {
       sampleArchived(files, await listFiles(files, `${REPOSITORY}/`)),
     );
     if (archived !== undefined) throw new Error(archivedText(archived));
-  }
-
-  /** An interrupted `restic init` leaves a key without a config, which makes the next one fail. */
-  #removeUnfinishedRepository(): Promise<void> {
-    return this.#withFiles(async (files) => {
-      const keys: string[] = [];
-      for await (const { key } of files.list(`${REPOSITORY}/`)) {
-        if (!key.startsWith(`${REPOSITORY}/keys/`))
-          throw new Error(
-            `${REPOSITORY}/config is missing; put it back, or move the directory ${REPOSITORY} away`,
-          );
-        keys.push(key);
-      }
-      for (const key of keys) await files.remove(key);
-    });
   }
 
   async #copy(restic: Restic, path: string): Promise<Copy> {

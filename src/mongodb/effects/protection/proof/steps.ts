@@ -1,7 +1,5 @@
 /** Effects that start and remove the agent's job for a proof. */
-import { valueOr } from '../../../../base/result.ts';
-import { DEFAULT_MAX_DOWNLOAD } from '../../../../model/kinds/proof.ts';
-import { parseBytes } from '../../../../model/schema/quantity.ts';
+import { maxDownloadOf } from '../../../../model/kinds/proof.ts';
 import type { ProofStep } from '../../../plan/protection/proof/types.ts';
 import { command } from '../../core/commands.ts';
 import type { EffectTable } from '../../core/work.ts';
@@ -14,7 +12,7 @@ export const PROOF_EFFECTS: EffectTable<ProofStep> = {
       source: await recoverySource(work, source, source.replicaSets[verdicts.length]),
       ...(target && { time: target.time }),
       ...(target?.increment !== undefined && { increment: target.increment }),
-      maxBytes: valueOr(parseBytes(work.desired.backup?.proof?.maxDownload ?? DEFAULT_MAX_DOWNLOAD), 0),
+      maxBytes: maxDownloadOf(work.desired.backup?.proof),
     })),
   removeProofJob: (work, { member, requestId }) =>
     command(work, member, { kind: 'cancelRecovery', requestId }),

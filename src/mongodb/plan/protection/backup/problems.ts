@@ -8,6 +8,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import type { ConditionState, ProblemDraft, Report } from '../../core/problems.ts';
 import { goodBackups, storageObstacle } from './catalog/backups.ts';
 import { catalogProblems } from './catalog/problems.ts';
+import { readBackProblems } from './catalog/readBackStatus.ts';
 import { timeOf } from './catalog/restorePoints.ts';
 import { conversionWarnings } from './conversion.ts';
 import { deletionProblems } from './deletions.ts';
@@ -31,6 +32,7 @@ export function backupReports(input: PlannerInput): readonly Report[] {
     ...catalogProblems(input, isRunning),
     ...deletionProblems(input),
     ...methodProblems(input, isRunning),
+    ...readBackProblems(input),
     ...conversionWarnings(input),
     ...lockWarnings(input),
   ].sort((a, b) => PROBLEM_CODES.indexOf(a.code) - PROBLEM_CODES.indexOf(b.code));

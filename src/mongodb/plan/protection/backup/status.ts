@@ -25,6 +25,7 @@ import {
 import { backupEncryptionWarnings } from './catalog/problems.ts';
 import { proofWarnings, unrestorable } from './catalog/proofs.ts';
 import { lostRanges, positionSummary, rangeEndOf, restorableRanges } from './catalog/ranges.ts';
+import { readBackSummaries } from './catalog/readBackStatus.ts';
 import { compareEnds, endPointOf, timeOf, timeText, withRange } from './catalog/restorePoints.ts';
 import { suspectWarnings } from './catalog/suspects.ts';
 import { copiesOf, type Destination, destinationsOf } from './destinations.ts';
@@ -144,6 +145,7 @@ export function backupSummary(
   const snapshot = usable.findLast(isSnapshot)?.status.snapshot;
   const restorable = restorableRanges(input);
   const proof = proofOf(input);
+  const readBack = readBackSummaries(input);
   const members = snapshotMembers(input.state);
   const stallLimit = input.desired.backup?.maxWriteStall ?? impliedStallLimit(input);
   return {
@@ -156,6 +158,7 @@ export function backupSummary(
         lastSnapshot: { addedBytes: snapshot.addedBytes, lockedMillis: snapshot.lockedMillis },
       }),
       ...(proof && { proof }),
+      ...(readBack.length > 0 && { readBack }),
       ...(stallLimit && { maxWriteStall: stallLimit }),
       restorable,
       ...lostRanges(input, restorable),

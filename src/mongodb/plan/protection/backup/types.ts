@@ -1,9 +1,11 @@
 /** What the backup planner observes and persists, and its steps. It includes the types of each method. */
-import type { Millis } from '../../../../base/units.ts';
+
+import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/index.ts';
 import type { StoredName } from '../../../../model/kinds/backup.ts';
 import type { ArchiveFacts, ArchiveFields } from '../../../../protocol/archive.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
+import type { FileFault } from '../../../../protocol/readBack.ts';
 import type { SnapshotPart, SnapshotSource } from '../../../../protocol/snapshot.ts';
 import type { StorageMarker } from '../../../../protocol/storage.ts';
 import type { GOAL_STEP, JOB_STEP } from '../../core/stepNames.ts';
@@ -44,6 +46,34 @@ export interface ReplayLimit {
   readonly damagedUntil?: Millis;
 }
 
+/** How far the files in a database's directory have been read back. */
+export interface ReadBackProgress {
+  /** The number of readings, and the end of the last. */
+  readonly count: number;
+  readonly at: Millis;
+  /** The period of the latest round, or 0 if it follows the proofs. */
+  readonly period: Millis;
+  /** When that round and its last turn began. */
+  readonly since: Millis;
+  readonly turnAt: Millis;
+  /** The position in the round; null between two rounds. */
+  readonly after: string | null;
+  readonly readBytes: Bytes;
+  readonly totalBytes: Bytes;
+  /** When the last round began that has read every file. */
+  readonly completeSince?: Millis;
+  /** The proof that paid for the last turn, and the bytes that the turn has not spent. */
+  readonly proofAt?: string | undefined;
+  readonly credit: Bytes;
+  readonly faults: readonly FileFault[];
+  /** Identifies the snapshots that seemed damaged at the last reading. */
+  readonly doubts: string;
+  readonly doubtedSince?: Millis | undefined;
+  /** Why the last reading had no result, and how many in a row have failed or left files unread. */
+  readonly failure?: string | undefined;
+  readonly failures?: number;
+}
+
 /** A Backup object of the database. */
 export interface BackupRequest {
   readonly uid: string;
@@ -62,6 +92,7 @@ export interface BackupRequest {
   readonly replayLimit?: ReplayLimit | undefined;
   /** When a restore last found damage in files that other snapshots may share. */
   readonly damageFoundAt?: Millis | undefined;
+  readonly readBack?: ReadBackProgress | undefined;
   /** The unfinished restore or clone that depends on it. */
   readonly neededBy: string | null;
 }

@@ -170,13 +170,19 @@ async function deleteFiles(
     const access = hasSnapshots([backup]) && { snapshots: await storages.snapshotAccess(namespace, name) };
     const run = (command: StorageCommand): Promise<StorageResult> =>
       storages.run(command, hosts, DELETE_LIMIT);
-    const deleted = await run({ kind: 'deleteBackup', storage, backup: storedName, ...access });
-    if (!deleted.ok && deleted.pending) return { message: deleted.message };
-    // A listing can omit backups, so the folder stays while any other Backup is known to be in it.
+    // A listing can omit backups, so the files of every other known Backup stay.
     const isKept = (other: BackupObject): boolean =>
       wasCompleted(other.status ?? {}) &&
       storedNameOf(other.status ?? {}) !== storedName &&
       (other.metadata.deletionTimestamp === null || backupIndex.neededBy(other) !== null);
+    const resticIds = { own: resticIdsOf(backup), needed: others.filter(isKept).flatMap(resticIdsOf) };
+    const deleted = await run({
+      kind: 'deleteBackup',
+      storage,
+      backup: storedName,
+      ...(access && { ...access, resticIds }),
+    });
+    if (!deleted.ok && deleted.pending) return { message: deleted.message };
     // The repository goes with the last snapshot, even if its password is lost.
     if (!inUse && !others.some(isKept) && (deleted.ok || access)) {
       const { found } = succeeded(await run({ kind: 'list', ...folder }));
@@ -190,4 +196,9 @@ async function deleteFiles(
   } catch (failure) {
     return { message: asBelayError(failure).message, isError: true };
   }
+}
+
+function resticIdsOf({ status }: BackupObject): readonly string[] {
+  const { id, parts } = status?.snapshot ?? {};
+  return parts?.flatMap((part) => [part.id, part.oplogId]) ?? (id ? [id] : []);
 }

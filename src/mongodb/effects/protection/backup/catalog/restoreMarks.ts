@@ -11,12 +11,13 @@ import {
   misplacedBlame,
   type RestoreMark,
   type RestoreResult,
+  settledMark,
   withFailure,
 } from '../../../../plan/protection/backup/catalog/failedRestores.ts';
-import { startPointOf } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+import { startPointOf, timeOf } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { selectBackup } from '../../../../plan/protection/backup/catalog/selection.ts';
 import type { BackupRequest } from '../../../../plan/protection/backup/types.ts';
-import { DRILL_FAILURE_ANNOTATION } from '../../../core/names.ts';
+import { DRILL_FAILURE_ANNOTATION, READ_BACK_ANNOTATION } from '../../../core/names.ts';
 import { type BackupIndex, type BackupObject, databaseKeyOf } from './objects.ts';
 
 const ANNOTATION = 'belay.dev/restore-result';
@@ -33,14 +34,16 @@ function markOf(backup: BackupObject): RestoreMark | undefined {
 
 export function failuresOf(
   backup: BackupObject,
-): Pick<BackupRequest, 'drillFailure' | 'restoreFailure' | 'replayLimit' | 'damageFoundAt'> {
+): Pick<BackupRequest, 'drillFailure' | 'restoreFailure' | 'replayLimit' | 'damageFoundAt' | 'readBack'> {
   const { failure, replayLimit, damageFoundAt } = markOf(backup) ?? {};
   const drillFailure = backup.metadata.annotations[DRILL_FAILURE_ANNOTATION];
+  const progress = backup.metadata.annotations[READ_BACK_ANNOTATION];
   return {
     drillFailure: drillFailure && misplacedBlame(drillFailure) ? undefined : drillFailure,
     restoreFailure: failure?.message,
     replayLimit,
     damageFoundAt,
+    ...(progress && { readBack: JSON.parse(progress) }),
   };
 }
 
@@ -115,14 +118,40 @@ export async function updateMarks(store: Store, index: BackupIndex, backup: Back
 export async function markDamaged(
   store: Store,
   key: ObjectKey<'Backup'>,
-  { code }: RestoreCause,
+  cause: RestoreCause,
   message: string,
   now: Millis,
 ): Promise<void> {
+  const { code } = cause;
   const backup = code === 'BackupUnusable' || code === 'RepositoryDamaged' ? await store.get(key) : null;
   if (backup === null) return;
   const mark = { ...markOf(backup), at: now, damageFoundAt: now };
-  await saveMark(store, backup, code === 'BackupUnusable' ? withFailure(mark, message, 0) : mark);
+  await saveMark(store, backup, code === 'BackupUnusable' ? withFailure(mark, cause, message, 0) : mark);
+}
+
+/** Applies a reading of the stored files to the snapshots of one directory. `checkedAt` is the time of the storage's last check. */
+export async function settleMarks(
+  store: Store,
+  snapshots: readonly BackupObject[],
+  { oplogTimes, checkedAt }: { readonly oplogTimes: readonly Millis[]; readonly checkedAt: Millis },
+): Promise<void> {
+  const lastSnapshotAt = timeOf(
+    snapshots.findLast(({ status }) => timeOf(status?.finishedAt) <= checkedAt)?.status?.startedAt,
+  );
+  for (const marked of snapshots.filter(markOf)) {
+    const backup = await store.get(keyOf(marked));
+    const before = backup && markOf(backup);
+    if (!backup || !before) continue;
+    const mark = settledMark(before, oplogTimes, lastSnapshotAt);
+    // A drill's restore leaves both annotations.
+    const { [DRILL_FAILURE_ANNOTATION]: _, ...annotations } = backup.metadata.annotations;
+    const isCleared = before.failure && !mark.failure;
+    await saveMark(
+      store,
+      isCleared ? { ...backup, metadata: { ...backup.metadata, annotations } } : backup,
+      mark,
+    );
+  }
 }
 
 /** The newest other backup of the same database that has no problem and reaches `time`. */

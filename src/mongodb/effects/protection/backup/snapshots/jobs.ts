@@ -25,7 +25,9 @@ export async function snapshotJobOf(
   const source = { ...snapshot.source, ...origin };
   const repository = await repositoryOf(work, storage);
   const { taken: parts = [], balancer = false } = cluster ?? {};
-  if (parts.length === 0) return { kind: 'snapshot', repository, ...snapshot, source };
+  const keyFiles = await work.credentials.keyFiles(work.state.uid, storage, work.state.backupPrefix);
+  if (parts.length === 0)
+    return { kind: 'snapshot', repository, ...snapshot, source, ...(keyFiles && { keyFiles }) };
   const startedAt = backupState(work.state).job?.startedAt ?? 0;
   return { kind: 'completeSnapshot', name: snapshot.name, repository, source, parts, balancer, startedAt };
 }

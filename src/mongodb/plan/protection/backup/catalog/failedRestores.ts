@@ -50,6 +50,8 @@ export function adviceAfter(
   if (cause.code === 'OplogDamaged' || cause.code === 'OplogMissing')
     return 'restore to an earlier time, or from a later backup';
   if (cause.code === 'Unrelated' || cause.code === 'RepositoryDamaged') return null;
+  if (cause.inSharedFiles)
+    return 'other snapshots on this storage may need the same files. The next snapshot reads them all; then restore from a backup that is not marked Damaged';
   if (cause.code === 'Unknown' || !isFullTest(spec))
     return next ? `if it fails in this way again, restore from backup ${next}` : null;
   if (blamesBackup(cause, time, restoreTo))
@@ -61,7 +63,9 @@ export function adviceAfter(
 export interface RestoreMark {
   /** When the restore ended that last changed the mark. */
   readonly at: Millis;
-  readonly failure?: { readonly message: string; readonly time: Millis } | undefined;
+  readonly failure?:
+    | { readonly message: string; readonly time: Millis; readonly inSharedFiles?: true }
+    | undefined;
   readonly replayLimit?: ReplayLimit | undefined;
   /** When a restore last found damage in files that other snapshots may share. */
   readonly damageFoundAt?: Millis | undefined;
@@ -86,9 +90,14 @@ function withDamagedOplog(mark: RestoreMark, backup: MarkedBackup, to: Millis, u
 }
 
 /** Records that the backup's own contents are bad. */
-export const withFailure = (mark: RestoreMark, message: string, time: Millis): RestoreMark => ({
+export const withFailure = (
+  mark: RestoreMark,
+  { inSharedFiles }: RestoreCause,
+  message: string,
+  time: Millis,
+): RestoreMark => ({
   ...mark,
-  failure: { message, time },
+  failure: { message, time, ...(inSharedFiles && { inSharedFiles }) },
   damageFoundAt: mark.at,
 });
 
@@ -110,7 +119,7 @@ function afterFailure(mark: RestoreMark, backup: MarkedBackup, restore: RelatedR
   if (cause.code === 'RepositoryDamaged') return { ...mark, damageFoundAt: mark.at };
   if (!isFullTest(spec)) return null;
   const message = `restore ${name} failed: ${cause.message ?? status.message}`;
-  if (blamesBackup(cause, time, restoreTo)) return withFailure(mark, message, time);
+  if (blamesBackup(cause, time, restoreTo)) return withFailure(mark, cause, message, time);
   return until === null ? null : withLimit(mark, { until, message });
 }
 
@@ -146,6 +155,23 @@ export function markAfter(
     if (restore.status.state === 'Succeeded') mark = afterSuccess(dated, restore) ?? mark;
   }
   return mark;
+}
+
+/**
+ * Removes the damage that a restore has seen once the files have been read again, because its reads may have been wrong. Real damage
+ * then has a mark on the storage. The segments of `oplogTimes` were read, and the first snapshot after any damage reads all packs.
+ */
+export function settledMark(
+  mark: RestoreMark,
+  oplogTimes: readonly Millis[],
+  lastSnapshotAt: Millis,
+): RestoreMark {
+  const { failure, replayLimit, damageFoundAt = mark.at } = mark;
+  return {
+    ...mark,
+    ...(failure?.inSharedFiles && lastSnapshotAt > damageFoundAt && { failure: undefined }),
+    ...(oplogTimes.some((time) => time === replayLimit?.damagedUntil) && { replayLimit: undefined }),
+  };
 }
 
 /** Belay 0.4.0 blamed a snapshot for the damage to a segment after it. Returns that damage, or null for another failure. */

@@ -1,0 +1,149 @@
+/**
+ * Serves a repository to the restic commands that repair or delete, over restic's REST protocol on the loopback interface.
+ * On its own, restic believes the storage: it takes a refused file for a damaged one, and a prune deletes the data of a snapshot
+ * that one listing has left out. Here Belay sees the same answers as restic, and refuses a deletion before it happens.
+ */
+import { hash, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { posix } from 'node:path';
+import { secret } from '../../base/secret.ts';
+import { discardedBuffers } from '../../internals/v8.ts';
+import type { ByteRange, StorageFiles } from '../storage/files.ts';
+import { openStorage } from '../storage/open.ts';
+import { REPOSITORY, type Restic } from './cli.ts';
+import { repositoryKey, stateOf } from './suspects.ts';
+
+const PATH = /^\/(?:config|(data|index|keys|locks|snapshots)\/([0-9a-f]{64})?)$/;
+/** restic does not repeat a request after this status. */
+const REFUSED = 403;
+
+export interface Rules {
+  /** The ids of the packs that restic must not use. */
+  readonly hidden: readonly string[];
+  /** For a prune: the ids of the snapshots whose data must stay. Without them, no pack is deleted. */
+  readonly needed?: readonly string[];
+}
+
+export class SnapshotUnlisted extends Error {}
+
+async function bodyOf(request: IncomingMessage): Promise<Buffer> {
+  const body = Buffer.allocUnsafe(Number(request.headers['content-length']));
+  let filled = 0;
+  for await (const chunk of request) {
+    filled += chunk.copy(body, filled);
+    discardedBuffers(2 * chunk.length);
+  }
+  return body;
+}
+
+function rangeOf({ headers }: IncomingMessage): ByteRange | undefined {
+  const [, first, last] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? '') ?? [];
+  return last ? { offset: Number(first), length: Number(last) - Number(first) + 1 } : undefined;
+}
+
+class Guard {
+  /** The first error. From then on, restic can only remove its lock. */
+  failure: unknown;
+  readonly #files: StorageFiles;
+  readonly #rules: Rules;
+  /** The listed files, except locks, which come and go. */
+  readonly #listed = new Set<string>();
+
+  constructor(files: StorageFiles, rules: Rules) {
+    this.#files = files;
+    this.#rules = rules;
+  }
+
+  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const [path, type = 'config', id = ''] = PATH.exec(request.url ?? '') ?? [];
+    const unlocks = request.method === 'DELETE' && type === 'locks';
+    if (path === undefined || (this.failure && !unlocks)) return void response.writeHead(REFUSED).end();
+    try {
+      const body = await this.#perform(request, type, id);
+      response.writeHead(body === null ? 404 : 200, {
+        'content-type': 'application/vnd.x.restic.rest.v2',
+        'content-length': body?.length ?? 0,
+      });
+      response.end(body);
+      discardedBuffers(2 * (body?.length ?? 0));
+    } catch (error) {
+      this.failure ??= error;
+      response.writeHead(REFUSED).end();
+    }
+  }
+
+  async #perform(request: IncomingMessage, type: string, id: string): Promise<Buffer | string | null> {
+    const key = repositoryKey(type, id);
+    if (type === 'config') return this.#files.read(key);
+    if (id === '') return JSON.stringify(await this.#list(type));
+    if (request.method === 'POST') await this.#write(type, key, await bodyOf(request));
+    else if (request.method !== 'DELETE') return this.#read(key, rangeOf(request));
+    else if (type !== 'data' || this.#rules.needed) await this.#files.remove(key);
+    return '';
+  }
+
+  async #list(type: string): Promise<readonly { readonly name: string; readonly size: number }[]> {
+    const hidden = new Set(this.#rules.hidden);
+    const sizes = new Map<string, number>();
+    for await (const { key, size } of this.#files.list(`${REPOSITORY}/${type}/`)) {
+      const name = posix.basename(key);
+      if (PATH.test(`/${type}/${name}`) && !hidden.has(name)) sizes.set(name, size);
+      if (type !== 'locks') this.#listed.add(key);
+    }
+    const unlisted = type === 'snapshots' && this.#rules.needed?.find((id) => !sizes.has(id));
+    if (unlisted) throw new SnapshotUnlisted(`the storage does not list ${repositoryKey(type, unlisted)}`);
+    return [...sizes].map(([name, size]) => ({ name, size }));
+  }
+
+  /** Returns wrong bytes only if the storage keeps returning the same. */
+  async #read(key: string, range: ByteRange | undefined): Promise<Buffer | null> {
+    const read = (): Promise<Buffer | null> => this.#files.read(key, range);
+    const data = await read().catch(read);
+    if (data === null && this.#listed.has(key))
+      throw new Error(`the storage lists ${key}, but does not return it`);
+    if (data === null || range || hash('sha256', data) === posix.basename(key)) return data;
+    return (await stateOf(this.#files, key)) === 'sound' ? read() : data;
+  }
+
+  /** A prune deletes the packs that it has copied, so its copies are read back first. */
+  async #write(type: string, key: string, data: Buffer): Promise<void> {
+    const write = (): Promise<void> => this.#files.write(key, data);
+    await write().catch(write);
+    if (type === 'data' && this.#rules.needed && (await stateOf(this.#files, key)) !== 'sound')
+      throw new Error(`the storage does not return ${key} as it was written`);
+  }
+}
+
+/** Runs restic commands under these rules. Throws the storage's own error, if it had one. */
+export async function guarded<T>(
+  restic: Restic,
+  rules: Rules,
+  work: (restic: Restic) => Promise<T>,
+): Promise<T> {
+  // This signal outlasts the work's own, so that an interrupted restic can remove its lock.
+  const ended = new AbortController();
+  const files = await openStorage(restic.storage, ended.signal, 2);
+  const guard = new Guard(files, rules);
+  const password = randomUUID();
+  const expected = hash('sha256', `Basic ${btoa(`belay:${password}`)}`);
+  const server = createServer({ requestTimeout: 0 }, (request, response) => {
+    if (hash('sha256', request.headers.authorization ?? '') === expected)
+      void guard.answer(request, response);
+    else response.writeHead(401).end();
+  });
+  try {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const { port } = server.address() as AddressInfo;
+    const result = await work({ ...restic, guard: { port, password: secret(password) } });
+    if (guard.failure) throw guard.failure;
+    return result;
+  } catch (error) {
+    throw guard.failure ?? error;
+  } finally {
+    server.close().closeAllConnections();
+    ended.abort();
+    files.close?.();
+  }
+}

@@ -1,0 +1,113 @@
+/** How far the stored files have been read back, what that costs, and which files and snapshots are damaged. */
+import { DAY, formatBytes, type Millis } from '../../../../../base/units.ts';
+import type { ReadBackSummary } from '../../../../../model/kinds/readBack.ts';
+import { manual } from '../../../../../model/remedies/remedy.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import type { ProblemDraft } from '../../../core/problems.ts';
+import { millisOf } from '../desired.ts';
+import { destinationNames } from '../destinations.ts';
+import type { BackupRequest, ReadBackProgress } from '../types.ts';
+import { backupsOf, isEarlier, storageObstacle, wasCompleted } from './backups.ts';
+import { progressOf } from './readBack.ts';
+import { timeText } from './restorePoints.ts';
+
+const MONTH: Millis = 30 * DAY;
+const NAMED = 5;
+
+function snapshotsByStorage(input: PlannerInput): readonly (readonly [string, readonly BackupRequest[]])[] {
+  const snapshots = (input.desired.backup === undefined ? [] : backupsOf(input)).filter(
+    (backup) =>
+      backup.status.snapshot && wasCompleted(backup.status) && !backup.deleting && !isEarlier(input, backup),
+  );
+  return [...Map.groupBy(snapshots, ({ status }) => status.storage ?? '')];
+}
+
+export const readBackSummaries = (input: PlannerInput): readonly ReadBackSummary[] =>
+  snapshotsByStorage(input).flatMap(([storage, snapshots]) => {
+    const progress = progressOf(snapshots);
+    if (!progress?.totalBytes) return [];
+    const { since, readBytes, totalBytes, completeSince, faults } = progress;
+    return {
+      ...{ storage, since: timeText(since), readBytes, totalBytes },
+      ...(completeSince && { completeSince: timeText(completeSince) }),
+      suspectFiles: faults.filter(({ kind }) => kind !== 'unread').length,
+    };
+  });
+
+/** For `belay plan`. Empty without a period. */
+export function monthlyDownloads(input: PlannerInput): readonly string[] {
+  const period = millisOf(input.desired.backup?.proof?.readBackPeriod);
+  if (period === 0) return [];
+  const sizes = new Map(readBackSummaries(input).map(({ storage, totalBytes }) => [storage, totalBytes]));
+  return destinationNames(input).map((storage) => {
+    const size = sizes.get(storage);
+    const amount = size
+      ? `about ${formatBytes(Math.round((size * MONTH) / period))}`
+      : `${(MONTH / period).toFixed(1)} times their stored size`;
+    return `reading the backups back downloads ${amount} a month from BackupStorage ${storage}`;
+  });
+}
+
+const firstOf = (texts: readonly string[], count: number): string =>
+  texts.slice(0, count).join(', ') + (texts.length > count ? ` (and ${texts.length - count} more)` : '');
+
+/** A single failure is often a merge or a prune that has deleted a listed file. */
+function obstacleOf({ desired, now }: PlannerInput, progress: ReadBackProgress): string | undefined {
+  const { failures = 0, failure, faults, after, since, period } = progress;
+  if (failures > 1) return failure ?? faults.find(({ kind }) => kind === 'unread')?.message;
+  const isCurrent = period > 0 && period === millisOf(desired.backup?.proof?.readBackPeriod);
+  const deadline = since + (after === null ? 2 : 1) * period;
+  return isCurrent && now > deadline
+    ? 'the round has not ended within spec.backup.proof.readBackPeriod; if the storage is too slow for it, set a longer one'
+    : undefined;
+}
+
+function problemsOn(
+  input: PlannerInput,
+  subject: string,
+  snapshots: readonly BackupRequest[],
+): readonly ProblemDraft[] {
+  const progress = progressOf(snapshots);
+  const obstacle = progress && obstacleOf(input, progress);
+  const files = (progress?.faults ?? []).flatMap(({ kind, message }) => (kind === 'damaged' ? message : []));
+  const lost = snapshots.flatMap(({ name, status }) =>
+    status.state === 'Missing' || status.problem?.reason === 'Damaged' ? name : [],
+  );
+  const problems: ProblemDraft[] = [];
+  const add = (
+    code: 'ReadBackFailing' | 'BackupFilesDamaged' | 'SnapshotsDamaged',
+    text: string,
+    remedy: string,
+  ): void =>
+    void problems.push({
+      code,
+      subject,
+      message: `on BackupStorage ${subject}, ${text}`,
+      remedies: [manual(remedy)],
+    });
+  if (obstacle)
+    add(
+      'ReadBackFailing',
+      `the backups cannot all be read back: ${obstacle}`,
+      'correct the cause; Belay keeps trying',
+    );
+  if (files.length > 0)
+    add(
+      'BackupFilesDamaged',
+      firstOf(files, 1),
+      'check the storage, and put back a copy if you have one; Belay keeps reading the file until it expires',
+    );
+  if (lost.length > 0)
+    add(
+      'SnapshotsDamaged',
+      `these snapshots need files that are missing or damaged, and deleting others frees no space meanwhile: ${firstOf(lost, NAMED)}`,
+      'check the storage; the snapshots return when their files read correctly. If the files are lost, delete these backups',
+    );
+  return problems;
+}
+
+/** A storage that fails its check has a problem of its own. */
+export const readBackProblems = (input: PlannerInput): readonly ProblemDraft[] =>
+  snapshotsByStorage(input).flatMap(([storage, snapshots]) =>
+    storageObstacle(input, storage) === null ? problemsOn(input, storage, snapshots) : [],
+  );
