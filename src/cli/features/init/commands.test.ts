@@ -56,11 +56,11 @@ test.each([
   expect(await keysFrom(file)).toEqual({ accessKeyId: 'KEY', secretAccessKey: 'SECRET', err: '' });
 });
 
-test('on two lines, both keys can contain colons', async () => {
+test('on two lines, both keys can contain colons, with a warning because these may be two pairs', async () => {
   expect(await keysFrom('tenant:KEY\nsec:ret\n')).toEqual({
     accessKeyId: 'tenant:KEY',
     secretAccessKey: 'sec:ret',
-    err: '',
+    err: expect.stringContaining('warning: the whole second line is taken as the secret key'),
   });
 });
 
@@ -79,6 +79,12 @@ test.each([
   ['tenant:KEY:canary', 'on the first line of the file'],
   ['KEY\n"canary"', 'has quotes'],
   ['AWS_ACCESS_KEY_ID=KEY\nAWS_SECRET_ACCESS_KEY=canary', 'NAME=VALUE'],
+  ['#backup\nKEY:canary', 'is a comment'],
+  ['[default]\nKEY:canary', 'names a profile'],
+  ['AccessKey:KEY\nSecretKey:canary', 'NAME:VALUE'],
+  ['secret_access_key:canary\naccess_key_id:KEY', 'NAME:VALUE'],
+  ['access-key=KEY\nsecret-key=canary', 'NAME=VALUE'],
+  ['AccessKeyId,SecretAccessKey\nKEY,canary', 'the header of a table'],
   ['KEY\ncanary\nTOKEN', 'has 3 lines'],
 ])('the keys %j are refused', async (file, cause) => {
   const { code, err } = await keysFrom(file);

@@ -86,6 +86,18 @@ async function askForKeys({ prompt }: Io): Promise<AccessKeys> {
 const TWO_LINES_FIX =
   'write the access key ID on the first line of the file, and the secret key on the second';
 
+/** The first lines of other formats that have two lines. */
+const OTHER_FORMATS: readonly (readonly [RegExp, string])[] = [
+  [/^[\w.-]+=/, 'the keys are written as NAME=VALUE'],
+  [/^(#|;|\/\/|---$)/, 'the first line of the keys is a comment'],
+  [/^\[.*\]$/, 'the first line of the keys names a profile'],
+  [/(key|id)"?[,;].*secret|secret.*[,;].*(key|id)/i, 'the first line of the keys is the header of a table'],
+  [
+    /^\W*((aws|s3)[_-]?)?(secret[_-]?)?(access|secret)[_-]?key([_-]?id)?"?:/i,
+    'the keys are written as NAME:VALUE',
+  ],
+];
+
 async function readKeys(
   { io, terminal }: Context,
   file: string,
@@ -93,7 +105,12 @@ async function readKeys(
 ): Promise<AccessKeys> {
   const [first, second] = await readSecretLines(file, io, 'keys', 'key', 2);
   if (second !== undefined) {
-    if (/^\w+=/.test(first)) throw usage('the keys are written as NAME=VALUE', TWO_LINES_FIX);
+    const mistake = OTHER_FORMATS.find(([pattern]) => pattern.test(first))?.[1];
+    if (mistake !== undefined) throw usage(mistake, TWO_LINES_FIX);
+    if (/[:,;]/.test(second))
+      terminal.err(
+        `warning: the whole second line is taken as the secret key, although it looks like two values; if it is not that key, ${TWO_LINES_FIX}`,
+      );
     return { accessKeyId: first, secretAccessKey: second };
   }
   const [id = '', ...rest] = first.split(':');
