@@ -126,7 +126,7 @@ const succeeded = {
   /** For `extendLocks`: the end of the new locks. */
   lockedUntil: number.exactOptional(),
   /** For `marker`. `mounted`: it is on another file system than the root directory. */
-  marker: object({ present: flag, mounted: flag }).exactOptional(),
+  marker: object({ present: flag, mounted: flag, altered: flag.exactOptional() }).exactOptional(),
 };
 const failed = {
   ok: z.literal(false),
@@ -142,6 +142,8 @@ const failed = {
   pending: flag.exactOptional(),
   /** The storage's mount does not respond on this host. Another host may reach it. */
   hanging: flag.exactOptional(),
+  /** For `extendLocks`: all files are locked until then, but some only in governance mode. */
+  lockedUntil: number.exactOptional(),
   message: text,
   /** Why a `verify` refuses the backup. Absent for agents before 0.5.0. */
   cause: restoreCauseSchema.exactOptional(),

@@ -7,6 +7,7 @@ import { buildsNamedIn, installMongodb } from '../support/installMongodb.ts';
 import { installMailpit } from '../support/mailpit.ts';
 import { mcpBuild } from '../support/mcp.ts';
 import { installMongoTools, installServers } from '../support/migration/install.ts';
+import { installMinio } from '../support/minio.ts';
 import { MONGODB_5 } from '../support/mongodb.ts';
 import { pbmBuild } from '../support/pbm.ts';
 import { installPrometheus } from '../support/prometheus.ts';
@@ -20,6 +21,7 @@ import { ROOT, type TestFile } from './files.ts';
 const PROGRAMS: readonly (readonly [RegExp, () => unknown])[] = [
   [/resticBuild/, resticBuild],
   [/pbmBuild/, () => pbmBuild()],
+  [/installMinio/, installMinio],
   [/installWeed/, installWeed],
   [/installRclone\(\)[,; ]/, installRclone],
   [/startRemote\(/, () => Promise.all([installAzurite(), installFakeGcs()])],

@@ -31,7 +31,7 @@ export const applyKeys = (
 /** Applies a BackupStorage and a Secret of the same name. */
 export async function applyS3Storage(
   stack: Stack,
-  s3: TestS3,
+  s3: Pick<TestS3, 'bucket' | 'endpointUrl' | 'caPem' | 'accessKeyId' | 'secretAccessKey'>,
   name: string,
   fields: Fields = {},
 ): Promise<void> {

@@ -25,24 +25,28 @@ export interface CountingProxy {
   sentBytes(): number;
   /** Holds back the requests that match, until the returned function is called. */
   hold(matches: (line: string) => boolean): () => void;
+  /** Answers the requests that have this header with 403. */
+  refuseHeader(name: string): void;
   close(): void;
 }
 
 /** Breaks the connection of each response after `maxBytes`. */
 export async function startCountingProxy(
-  { endpointUrl }: TestS3,
+  { endpointUrl }: Pick<TestS3, 'endpointUrl'>,
   maxBytes = Number.POSITIVE_INFINITY,
 ): Promise<CountingProxy> {
   const { hostname, port } = new URL(endpointUrl);
   const agent = new Agent({ keepAlive: true });
   const requests: CountingProxy['requests'] = [];
   let sentBytes = 0;
+  const refused: string[] = [];
   let delay = (_line: string): unknown => null;
   const server = createServer(async (incoming, outgoing) => {
     const { method, url: path = '', headers } = incoming;
     const line = `${method} ${decodeURIComponent(path)}`;
     requests.push({ at: Date.now(), line });
     await delay(line);
+    if (refused.some((name) => name in headers)) return void outgoing.writeHead(403).end();
     const forwarded = request({ hostname, port, method, path, headers, agent }, (answer) => {
       answer.pipe(outgoing.writeHead(answer.statusCode ?? 502, answer.headers));
       let sent = 0;
@@ -64,6 +68,7 @@ export async function startCountingProxy(
       delay = (line) => matches(line) && promise;
       return resolve;
     },
+    refuseHeader: (name) => void refused.push(name),
     close: () => {
       server.close().closeAllConnections();
       agent.destroy();

@@ -42,20 +42,19 @@ export interface TestS3 {
   close(): Promise<void>;
 }
 
-export async function installWeed(): Promise<string> {
-  const cache = join(cacheDirectory(process.env), 'seaweedfs');
+/** Returns the path of a program in a package of conda-forge. */
+export async function installProgram(name: string, version: string, program: string): Promise<string> {
+  const cache = join(cacheDirectory(process.env), name);
   const software = {
-    name: 'SeaweedFS',
+    name,
     supports: () => true,
-    verify: (root: string) => access(join(root, 'bin/weed')),
+    verify: (root: string) => access(join(root, 'bin', program)),
   };
-  const installer = new Installer(
-    software,
-    [cache],
-    [condaSource('seaweedfs', process.env, join(cache, '.conda'))],
-  );
-  return join(await installer.install('4.18'), 'bin/weed');
+  const installer = new Installer(software, [cache], [condaSource(name, process.env, join(cache, '.conda'))]);
+  return join(await installer.install(version), 'bin', program);
 }
+
+export const installWeed = (): Promise<string> => installProgram('seaweedfs', '4.18', 'weed');
 
 async function portFlags(s3Port: number): Promise<string[]> {
   const flags = ['s3', 'master', 'volume', 'filer'].flatMap((name) => [

@@ -1,8 +1,10 @@
 /** Turns an error of a storage into a result that names the field, region or permission to correct. */
 
 import { Redactor } from '../../base/redact.ts';
+import type { Millis } from '../../base/units.ts';
 import { type StorageTarget, storageLocation } from '../../protocol/storage.ts';
 import type { StorageResult } from '../../protocol/storageCommands.ts';
+import { NoResponse } from '../../system/clock.ts';
 import { MarkerMissing } from './marker.ts';
 import { mountOf } from './mount.ts';
 
@@ -17,7 +19,9 @@ const S3_ACTIONS = {
   write: 's3:PutObject',
   read: 's3:GetObject',
   delete: 's3:DeleteObject',
+  lock: 's3:GetObjectRetention and s3:PutObjectRetention',
 } as const;
+const VERSION_ACTIONS = 's3:ListBucketVersions and s3:GetObjectVersion';
 
 export type Operation = keyof typeof S3_ACTIONS;
 
@@ -25,9 +29,19 @@ export type Operation = keyof typeof S3_ACTIONS;
 export class OperationFailed extends Error {
   readonly operation: Operation;
 
-  constructor(operation: Operation, cause: unknown) {
-    super(`cannot ${operation} files`, { cause });
+  constructor(operation: Operation, cause: unknown, files = 'files') {
+    super(`cannot ${operation} ${files}`, { cause });
     this.operation = operation;
+  }
+}
+
+/** All locks were extended, but some are weaker than the bucket's default. */
+export class WeakerLocks extends Error {
+  readonly lockedUntil: Millis;
+
+  constructor(files: number, lockedUntil: Millis) {
+    super(`${files} files stay locked in governance mode, because the service refuses to change their mode`);
+    this.lockedUntil = lockedUntil;
   }
 }
 
@@ -37,7 +51,7 @@ const UNREACHABLE: readonly unknown[] = ['ENOTFOUND', 'ECONNREFUSED', 'EHOSTUNRE
 const UNTRUSTED = /CERT|UNABLE_TO_VERIFY/;
 
 function s3Advice(
-  { region, endpointUrl, forcePathStyle, credentials }: Extract<StorageTarget, { type: 's3' }>,
+  { region, endpointUrl, forcePathStyle, credentials, asOf }: Extract<StorageTarget, { type: 's3' }>,
   { name, code = '', $metadata, $response }: StorageError,
   operation: Operation | undefined,
 ): string | undefined {
@@ -56,8 +70,9 @@ function s3Advice(
   if (name === 'CredentialsProviderError')
     return 'the host has no identity, so set spec.credentialsSecretRef';
   if (name === 'RequestTimeTooSkewed') return "correct the host's clock";
-  if (name === 'AccessDenied' && operation !== undefined)
-    return `allow ${S3_ACTIONS[operation]} for ${credentials ? 'the keys in spec.credentialsSecretRef' : "the host's identity"}`;
+  const actions = asOf ? VERSION_ACTIONS : operation && S3_ACTIONS[operation];
+  if (name === 'AccessDenied' && actions)
+    return `allow ${actions} for ${credentials ? 'the keys in spec.credentialsSecretRef' : "the host's identity"}`;
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID' || UNREACHABLE.includes(code))
     return `check ${endpointUrl ? 'spec.endpointUrl' : 'spec.region'}${forcePathStyle ? '' : ' and spec.forcePathStyle'}`;
   return UNTRUSTED.test(code)
@@ -77,6 +92,8 @@ function sftpAdvice(user: string, { code, message }: StorageError): string | und
 }
 
 function adviceFor(storage: StorageTarget, error: StorageError, operation?: Operation): string | undefined {
+  if (storage.type === 's3' && storage.asOf && error instanceof NoResponse)
+    return 'if the bucket has many versions, try again; the listing continues where it stopped';
   if (storage.type === 's3') return s3Advice(storage, error, operation);
   if (storage.type === 'sftp') return sftpAdvice(storage.user, error);
   if (storage.type !== 'filesystem')
@@ -94,6 +111,8 @@ export function storageFailure(storage: StorageTarget, thrown: unknown): Storage
   const failed = thrown instanceof OperationFailed ? thrown : undefined;
   const error = (failed?.cause ?? thrown) as StorageError;
   if (error instanceof MarkerMissing) return { ok: false, code: 'StorageNotMounted', message: error.message };
+  if (error instanceof WeakerLocks)
+    return { ok: false, code: 'StorageAccessDenied', message: error.message, lockedUntil: error.lockedUntil };
   const hanging = storage.type === 'filesystem' ? mountOf(storage).problem : null;
   if (hanging !== null)
     return { ok: false, code: 'StorageUnavailable', hanging: true, message: hanging.message };

@@ -38,12 +38,14 @@ export async function runMarkerCommand(
 ): Promise<StorageResult> {
   if (action === 'write') await files.write(name, TEXT);
   if (action === 'remove') await files.remove(name);
-  const present = (await files.read(name)) !== null;
+  const contents = await files.read(name);
+  const present = contents !== null;
+  const altered = present && String(contents) !== TEXT;
   const mounted =
     present &&
     storage.type === 'filesystem' &&
     (await mountOf(storage).calls.identity(storage.path)).dev !== (await stat('/', { bigint: true })).dev;
-  return { ok: true, found: [], marker: { present, mounted } };
+  return { ok: true, found: [], marker: { present, mounted, ...(altered && { altered }) } };
 }
 
 /** Follows the markers of a member's storages. A mount that fails or does not respond keeps its last result. */

@@ -27,8 +27,8 @@ async function openFiles(
   signal: AbortSignal,
   sftpConnections: number,
 ): Promise<StorageFiles> {
-  if (usesRclone(storage)) return (await import('./rclone.ts')).rcloneFiles(storage, signal, sftpConnections);
   if (storage.type === 's3') return (await import('./s3.ts')).s3Files(storage, signal);
+  if (usesRclone(storage)) return (await import('./rclone.ts')).rcloneFiles(storage, signal, sftpConnections);
   await requireMarker(storage);
   return whileMounted(storage, directoryFiles(storage.path, signal, mountOf(storage).calls));
 }

@@ -1,4 +1,4 @@
-/** The files of a storage in Azure Blob Storage, in Google Cloud Storage, on an SFTP server, or in an S3 bucket at an earlier time. */
+/** The files of a storage in Azure Blob Storage, in Google Cloud Storage or on an SFTP server. */
 import { randomUUID } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Readable } from 'node:stream';

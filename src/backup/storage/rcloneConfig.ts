@@ -62,6 +62,8 @@ function s3Options({
     force_path_style: forcePathStyle,
     no_check_bucket: true,
     version_at: asOf,
+    // Otherwise rclone starts by testing whether its root is a file, and lists every version below the root for that.
+    no_head_object: true,
   };
 }
 

@@ -3,13 +3,19 @@
 import { posix } from 'node:path';
 import type { Readable } from 'node:stream';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
-import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
+import {
+  type GetObjectRequest,
+  paginateListObjectsV2,
+  S3,
+  type ServerSideEncryption,
+} from '@aws-sdk/client-s3';
 import { agentProxy } from '../../net/proxy.ts';
 import type { S3Storage } from '../../protocol/storage.ts';
 import { isArchiveError } from './coldStorage.ts';
 import { rangeHeader, type StorageFiles } from './files.ts';
 import { resuming } from './resuming.ts';
 import { uploadStream, withChecksum } from './s3Upload.ts';
+import { EarlierVersions } from './s3Versions.ts';
 
 const COLD_CLASSES: readonly unknown[] = ['GLACIER', 'DEEP_ARCHIVE', 'INTELLIGENT_TIERING'];
 
@@ -68,10 +74,26 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
   const { bucket: Bucket, serverSideEncryption: sse } = storage;
   const root = posix.join('/', storage.prefix, '/').slice(1);
   const options = { abortSignal };
+  const earlier = storage.asOf ? new EarlierVersions(client, storage, storage.asOf, abortSignal) : undefined;
+  const objectAt = async (key: string): Promise<GetObjectRequest> => ({
+    Bucket,
+    Key: root + key,
+    VersionId: await earlier?.versionOf(root + key),
+  });
+  const stream = async (object: GetObjectRequest): Promise<Readable> => {
+    const first = await client.getObject(object, options);
+    return resuming(first.Body as Readable, async (offset) => {
+      const request = { ...object, Range: `bytes=${offset}-`, IfMatch: first.ETag };
+      const { Body, ETag, ContentRange } = await client.getObject(request, options);
+      return { body: Body as Readable, continues: ETag === first.ETag && ContentRange !== undefined };
+    });
+  };
   return {
     async *list(directory, { shallow } = { shallow: false }) {
       const request = { Bucket, Prefix: root + directory, ...(shallow && { Delimiter: '/' }) };
-      for await (const page of paginateListObjectsV2({ client }, request, options)) {
+      const pages =
+        earlier?.list(request.Prefix, shallow) ?? paginateListObjectsV2({ client }, request, options);
+      for await (const page of pages) {
         for (const { Prefix } of page.CommonPrefixes ?? [])
           if (Prefix) yield { key: Prefix.slice(root.length), size: 0, version: '' };
         for (const { Key = '/', Size: size = 0, ETag, StorageClass } of page.Contents ?? []) {
@@ -82,7 +104,7 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
       }
     },
     isArchived: async (key) => {
-      const request = { Bucket, Key: root + key };
+      const request = await objectAt(key);
       const { StorageClass, ArchiveStatus } = await client.headObject(request, options);
       // A read would move the object to a more expensive tier.
       if (StorageClass === 'INTELLIGENT_TIERING') return ArchiveStatus !== undefined;
@@ -100,7 +122,7 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
     read: async (key, range) => {
       try {
         const { Body } = await client.getObject(
-          { Bucket, Key: root + key, Range: range && rangeHeader(range) },
+          { ...(await objectAt(key)), Range: range && rangeHeader(range) },
           options,
         );
         return Buffer.from((await Body?.transformToByteArray()) ?? []);
@@ -110,16 +132,10 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
       }
     },
     stream: (key) =>
-      client.getObject({ Bucket, Key: root + key }, options).then(
-        (first) =>
-          resuming(first.Body as Readable, async (offset) => {
-            const request = { Bucket, Key: root + key, Range: `bytes=${offset}-`, IfMatch: first.ETag };
-            const { Body, ETag, ContentRange } = await client.getObject(request, options);
-            return { body: Body as Readable, continues: ETag === first.ETag && ContentRange !== undefined };
-          }),
-        (error: Error) => (error.name === 'NoSuchKey' ? null : Promise.reject(error)),
-      ),
-    size: async (key) => (await client.headObject({ Bucket, Key: root + key }, options)).ContentLength ?? 0,
+      objectAt(key)
+        .then(stream)
+        .catch((error: Error) => (error.name === 'NoSuchKey' ? null : Promise.reject(error))),
+    size: async (key) => (await client.headObject(await objectAt(key), options)).ContentLength ?? 0,
     write: async (key, data, maxBytes) => {
       const encryption = sse && {
         ServerSideEncryption: sse.algorithm as ServerSideEncryption,

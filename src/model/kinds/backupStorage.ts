@@ -246,6 +246,10 @@ export const bucketProtectionSchema = z.object({
       'The Object Lock that a new file gets. Absent if it gets none, or if the keys may not read it.',
     ),
   keysCanDelete: z.boolean().describe("Whether the storage's keys could permanently delete a new test file."),
+  changesDates: z
+    .boolean()
+    .optional()
+    .describe("Extending a lock changes the file's date, which hides the file from an earlier asOf."),
 });
 export type BucketProtection = DeepReadonly<z.output<typeof bucketProtectionSchema>>;
 
@@ -257,7 +261,19 @@ const protectionSchema = z.strictObject({
     .optional()
     .describe('Every backup file is locked at least until this time.'),
   problem: z.string().optional().describe('Why the locks could not be extended.'),
+  failures: z.int().optional().describe('Number of extensions in a row that failed.'),
+  failedAt: timestampText().optional().describe('When the last of them failed.'),
+  weakestMode: z
+    .literal('GOVERNANCE')
+    .optional()
+    .describe('Set if older files keep this mode, although new files get compliance mode.'),
 });
+
+const comparisonSchema = z.strictObject({
+  storage: z.string().describe('Name of the other BackupStorage.'),
+  place: z.enum(['Same', 'Different', 'Unknown']).describe('Whether both lead to the same files.'),
+});
+export type StorageComparison = DeepReadonly<z.output<typeof comparisonSchema>>;
 
 const storageStatus = z.strictObject({
   ...commonStatus,
@@ -275,7 +291,15 @@ const storageStatus = z.strictObject({
     })
     .optional()
     .describe('Identifies the storage. A host that does not see the marker file does not use the storage.'),
+  comparisons: z
+    .array(comparisonSchema)
+    .optional()
+    .describe('For a copy, the comparison with each storage that a database lists before it.'),
   protection: protectionSchema.optional().describe('Versioning and Object Lock of an S3 bucket.'),
+  protectionFailure: z
+    .string()
+    .optional()
+    .describe('With extendLocks, why the Object Lock could not be tested.'),
   keepsUnsuitablePassword: z
     .boolean()
     .optional()
@@ -298,6 +322,15 @@ const storageStatus = z.strictObject({
     .describe(
       'UIDs of the Backups that the last check skipped, because no host of their database was connected or its listing did not finish.',
     ),
+  listingFailures: z
+    .array(
+      z.strictObject({
+        message: z.string().describe('The cause.'),
+        folders: z.array(z.string()).describe('Directories of databases, relative to the storage.'),
+      }),
+    )
+    .optional()
+    .describe('The directories that could not be listed.'),
   unreported: z
     .array(
       z.strictObject({
