@@ -266,6 +266,8 @@ const WARNINGS = {
     SnapshotStallsWrites: 'The next snapshot will stall writes.',
     ClockSkew: ['Recent writes cannot be restored by their time, because a clock was wrong.', { alert: 'ClockSkew', delay: 0 }],
     LocksExpiring: ['The locks of a storage with extendLocks are missing, or less than half of their period is left.', { alert: 'LocksExpiring', delay: HOUR }],
+    LocksNotExtended: ['The extension of the locks on a storage fails.', { alert: 'LocksExpiring', delay: 6 * HOUR }],
+    StorageNotListed: ["The database's backups on a storage cannot be listed, so lost files go unnoticed and retention waits.", { alert: 'BackupFailing', delay: HOUR }],
     ReplacedDataKept: 'Many backups of replaced data do not expire.',
     ProofUnfinished: ['The proofs on a storage end without a result, or a snapshot has had none for an hour.', { alert: 'ProofOverdue', delay: HOUR }],
     RetentionFailing: ['The deletion of backups or of old oplog on a storage keeps failing.', { alert: 'RetentionFailing', delay: 6 * HOUR }],

@@ -33,6 +33,7 @@ import type { FindOwnData } from './core/work.ts';
 import { type MongoDBProvider, mongodbProvider } from './mongodb.ts';
 import { BackupIndex, databaseKeyOf } from './protection/backup/catalog/objects.ts';
 import { addBackupReconcilers } from './protection/backup/setup.ts';
+import { deletionGuard } from './protection/backup/storage/deletionGuard.ts';
 import { type LocalAccess, Storages } from './protection/backup/storage/storages.ts';
 import { isDeclaredLost, lostHostReconciler } from './repair/lostHosts.ts';
 import { PreservedFilesIndex } from './repair/preserved.ts';
@@ -99,6 +100,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   const returning = new ReconnectGrace(clock);
   const credentials = new Credentials(secrets, options.databaseCas);
   const certificates = new SuppliedCertificates(secrets, credentials, clock, agents);
+  const backupIndex = new BackupIndex(informer);
   const deps = {
     ...options,
     fenceOf: (uid: string) => leases.fence(uid),
@@ -111,8 +113,14 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     operationIndex,
     patchedFleet: new PatchedFleetIndex(informer),
     preservedFiles: new PreservedFilesIndex(agents),
-    backupIndex: new BackupIndex(informer),
-    storages: new Storages(store, userSecrets, agents, options.localAccess),
+    backupIndex,
+    storages: new Storages(
+      store,
+      userSecrets,
+      agents,
+      options.localAccess,
+      deletionGuard(informer, backupIndex),
+    ),
     returning,
   };
   const provider = mongodbProvider(deps, (cluster) => places.learn(cluster));

@@ -1,12 +1,13 @@
 /** A database whose main storage is a bucket, with a copy in a directory under another password. The tests build on each other. */
 import { globSync } from 'node:fs';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { s3Files } from '../../../src/backup/storage/s3.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { applyS3Storage, Backups, documentOf } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
+import { startCountingProxy } from '../../support/oldStorage.ts';
 import { contents, insert, ONE_MEMBER, range, untilRestore } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { ENCRYPTION } from '../../support/snapshots.ts';
@@ -84,6 +85,19 @@ test('the production check warns that the keys can destroy both, and no longer t
       },
     ],
   });
+});
+
+test('another endpoint of the bucket is refused as a copy', async () => {
+  const proxy = await startCountingProxy(s3);
+  onTestFinished(proxy.close);
+  await applyS3Storage(stack, s3, 'alias', { ...ENCRYPTION, endpointUrl: proxy.endpointUrl });
+  await db.apply(
+    windowPolicy('main', { copies: [{ storage: 'offsite' }, { storage: 'alias', recoveryWindow: '10s' }] }),
+  );
+  expect(await backups.condition('SameLocation')).toContain('the same place as BackupStorage main');
+  await db.apply(windowPolicy('main', { copies: [{ storage: 'offsite' }] }));
+  await backups.condition('Configured');
+  expect(proxy.requests.filter(({ line }) => /^(PUT|DELETE) .*shop/.test(line))).toEqual([]);
 });
 
 test('a restore turns to the copy when it finds damage, unless --storage forbids that', async () => {

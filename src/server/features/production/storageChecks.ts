@@ -1,7 +1,9 @@
 /** Whether a database's backups would survive the loss of a storage, or of its keys. These findings have no command, so they only warn. */
+import { posix } from 'node:path';
 import type { ProductionFinding } from '../../../api/production.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
+import { comparisonOf } from '../../../mongodb/effects/protection/backup/storage/samePlace.ts';
 import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
 import { timeOf } from '../../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import { millisOf } from '../../../mongodb/plan/protection/backup/desired.ts';
@@ -16,12 +18,17 @@ function placeOf({ spec }: Storage): string {
   return spec.type === 'Azure' ? spec.account : `${spec.type} ${spec.endpointUrl} ${spec.bucket}`;
 }
 
+const isWithin = (inner: Storage, outer: Storage): boolean =>
+  posix.join(placeOf(inner), '/').startsWith(posix.join(placeOf(outer), '/')) ||
+  comparisonOf(inner, outer) === 'Same';
+
 /** Why the storage's keys may be able to destroy its backups; null if a test has shown that they cannot. */
 function exposureOf({ spec, status }: Storage, now: number): string | null {
   const protection = status?.protection;
   if (spec.type === 'Filesystem' || spec.type === 'SFTP') return 'the agents can delete its files';
   if (protection === undefined) return 'Belay has not tested what its keys can delete';
   if (protection.keysCanDelete) return 'its keys could permanently delete a test file';
+  if (protection.weakestMode) return 'its older files are locked only in governance mode';
   const isLocked = protection.lock === undefined || Date.parse(protection.protectedUntil ?? '') > now;
   return isLocked ? null : `the locks of its files end after ${protection.lock?.days}d, and are not extended`;
 }
@@ -31,7 +38,7 @@ export function backupCopies(database: Database, installation: Installation): re
   const storages = names.flatMap((name) => storageOf(database, installation, name) ?? []);
   if (storages.length === 0) return [];
   const findings: ProductionFinding[] = [];
-  if (new Set(storages.map(placeOf)).size === 1)
+  if (storages.some((outer) => storages.every((each) => isWithin(each, outer))))
     findings.push({
       message: `all of its restorable times are in one place, ${names.join(' and ')}`,
       fix: 'add a BackupStorage in another account or region to spec.backup.copies',

@@ -15,6 +15,7 @@ import { awaitsClone } from '../../../plan/core/activity/restore.ts';
 import type { Desired, State } from '../../../plan/core/types.ts';
 import { timeOf } from '../../../plan/protection/backup/catalog/restorePoints.ts';
 import { destinationNames } from '../../../plan/protection/backup/destinations.ts';
+import { SAME_LOCATION } from '../../../plan/protection/backup/mounts.ts';
 import type {
   BackupRequest,
   MemberArchives,
@@ -36,7 +37,8 @@ import {
   storageNamesOf,
 } from './catalog/objects.ts';
 import { failuresOf } from './catalog/restoreMarks.ts';
-import { type CheckResults, resultsFor, storageInputs } from './storage/checkResults.ts';
+import { type CheckResults, listingFailureFor, resultsFor, storageInputs } from './storage/checkResults.ts';
+import { comparisonOf, samePlaceText } from './storage/samePlace.ts';
 import { observeDirectories } from './storage/storagePaths.ts';
 import { folderOf, type Storages, unreportedOf } from './storage/storages.ts';
 
@@ -130,8 +132,12 @@ export async function observeBackups(
     storages.set(storage.metadata.name, {
       ...(await observeStorage(deps, storage, state.backupPrefix)),
       ...resultsFor(storage, backups),
+      listingFailure: listingFailureFor(storage, backups),
     });
-  refuseSharedLocations(storages, destinationNames({ desired }));
+  const destinations = destinationNames({ desired }).flatMap((name) =>
+    own.filter(({ metadata }) => metadata.name === name),
+  );
+  refuseSharedLocations(storages, destinations, state.backup?.used ?? []);
   const hosts = state.members.flatMap(({ host }) => agents.host(host ?? '')?.facts ?? []);
   return {
     restoreObjects,
@@ -153,17 +159,35 @@ export async function observeBackups(
   };
 }
 
-/** A copy in the place of another destination would mix two passwords in one directory, and protect nothing. */
+/**
+ * A copy in the place of another destination would mix two passwords and two windows in one directory, and protect nothing.
+ * A copy that the database has not `used` yet waits for that comparison.
+ */
 function refuseSharedLocations(
   storages: Map<string, ObservedStorage>,
-  destinations: readonly string[],
+  destinations: readonly StorageObject[],
+  used: readonly string[],
 ): void {
-  for (const name of destinations) {
-    const storage = storages.get(name);
-    const first = destinations.find((other) => storages.get(other)?.location === storage?.location);
-    const message = `it is the same place as BackupStorage ${first}; give the copy another bucket or path`;
-    if (storage && first !== name)
-      storages.set(name, { ...storage, problem: { reason: 'SameLocation', message } });
+  for (const [index, copy] of destinations.entries()) {
+    const { name } = copy.metadata;
+    const [storage, earlier] = [storages.get(name), destinations.slice(0, index)];
+    if (storage === undefined) continue;
+    const same = earlier.find(
+      (other) =>
+        storages.get(other.metadata.name)?.location === storage.location ||
+        comparisonOf(copy, other) === 'Same',
+    );
+    if (same !== undefined)
+      storages.set(name, {
+        ...storage,
+        problem: { reason: SAME_LOCATION, message: samePlaceText(same.metadata.name) },
+      });
+    else if (
+      storage.problem === null &&
+      !used.includes(name) &&
+      earlier.some((other) => !comparisonOf(copy, other))
+    )
+      storages.set(name, { ...storage, checkedAt: null });
   }
 }
 
@@ -268,7 +292,9 @@ async function observeStorage(
     problem: failed === undefined ? null : { reason: failed.reason, message: failed.message },
     hostsWithoutMarker,
     ...(storage.spec.type === 'S3' &&
-      storage.spec.extendLocks && { locks: storage.status?.protection ?? {} }),
+      storage.spec.extendLocks && {
+        locks: { problem: storage.status?.protectionFailure, ...storage.status?.protection },
+      }),
     unreported: unreportedOf(storage),
   };
 }

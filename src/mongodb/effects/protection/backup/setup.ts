@@ -4,6 +4,7 @@ import { equalValues } from '../../../../base/equal.ts';
 import type { Engine } from '../../../../engine/engine.ts';
 import { isChangeOf, needsReconcile, type ObjectChanged } from '../../../../engine/informer.ts';
 import { isKind, type StoredObject } from '../../../../engine/store.ts';
+import { destinationStorages } from '../../../../model/kinds/recoveryWindow.ts';
 import { isUnfinished } from '../../../plan/protection/backup/catalog/backups.ts';
 import { detachedBackups } from './catalog/detachedBackups.ts';
 import {
@@ -42,14 +43,19 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
       before === null ||
       after === null ||
       !equalValues(resultsFor(before, [metadata]), resultsFor(after, [metadata]));
-    const affected = backupIndex
-      .usersOf(storage.metadata)
-      .flatMap<StoredObject | null>((user) =>
-        user.kind === 'Backup'
-          ? [informer.get(databaseKeyOf(user)), hasNewResults(user) ? user : null]
-          : user,
-      );
+    const users = backupIndex.usersOf(storage.metadata);
+    const affected = users.flatMap<StoredObject | null>((user) =>
+      user.kind === 'Backup' ? [informer.get(databaseKeyOf(user)), hasNewResults(user) ? user : null] : user,
+    );
     new Set(affected).forEach(wake);
+    // A copy is compared with the storages that its databases list before it.
+    const [was, is] = [before, after].map((each) => [each?.status?.observedGeneration, each?.status?.phase]);
+    if (!equalValues(was, is))
+      for (const user of users) {
+        const names = user.kind === 'MongoDB' ? destinationStorages(user.spec) : [];
+        for (const name of names.slice(names.indexOf(storage.metadata.name) + 1))
+          wake(informer.get({ kind: 'BackupStorage', namespace: user.metadata.namespace, name }));
+      }
   }
 
   function backupChanged(change: ObjectChanged<'Backup'>, backup: BackupObject): void {
@@ -122,4 +128,4 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
 }
 
 const useOf = (database: StoredObject<'MongoDB'> | null): string =>
-  `${backupActivity(database)} ${database === null ? '' : hostsOf(database).join()}`;
+  `${backupActivity(database)} ${database === null ? '' : [...hostsOf(database), ...storageNamesOf(database)].join()}`;

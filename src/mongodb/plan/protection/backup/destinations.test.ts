@@ -133,3 +133,21 @@ test('locks that are not extended are reported when half of their period is left
   db.wait(2 * DAY);
   expect(problemsOf(db)).toContain('LocksExpiring main');
 });
+
+test.for([
+  ['StorageNotListed', { listingFailure: 'no answer' }],
+  ['LocksNotExtended', { locks: { problem: 'no answer' } }],
+] as const)('%s names the storage and the cause', ([code, fault]) => {
+  const db = withCopy();
+  db.otherStorages = { second: fault };
+  expect(backupReports(db.scene()).filter((each) => isProblem(each) && each.code === code)).toMatchObject([
+    { subject: 'second', message: expect.stringContaining('no answer') },
+  ]);
+});
+
+test('the members stop archiving to a copy that turns out to be the main storage', () => {
+  const db = withCopy();
+  db.otherStorages = { second: { problem: { reason: 'SameLocation', message: 'the same place' } } };
+  db.wait();
+  expect(db.targets).toEqual(['main']);
+});

@@ -6,6 +6,8 @@ import type { ProblemDraft } from '../../core/problems.ts';
 import { backupState } from './state.ts';
 
 export const NOT_MOUNTED = 'StorageNotMounted';
+/** The reason of a copy that leads to the files of another destination. */
+export const SAME_LOCATION = 'SameLocation';
 
 export const notMountedText = (hosts: readonly string[], storage: string, location: string): string =>
   `${hosts.length === 1 ? `host ${hosts[0]} does` : `hosts ${hosts.join(', ')} do`} not see the marker file of BackupStorage ${storage}; check that ${location.startsWith('/') ? 'it is mounted there' : 'its endpoint leads to the same bucket there'}`;

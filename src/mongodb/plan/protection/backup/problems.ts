@@ -12,6 +12,7 @@ import { readBackProblems } from './catalog/readBackStatus.ts';
 import { timeOf } from './catalog/restorePoints.ts';
 import { conversionWarnings } from './conversion.ts';
 import { deletionProblems } from './deletions.ts';
+import { destinationNames } from './destinations.ts';
 import { methodProblems } from './methodTables.ts';
 import { mountObstacle } from './mounts.ts';
 import { databaseObstacle, notConfigured } from './queue.ts';
@@ -35,6 +36,7 @@ export function backupReports(input: PlannerInput): readonly Report[] {
     ...readBackProblems(input),
     ...conversionWarnings(input),
     ...lockWarnings(input),
+    ...(isRunning ? unfinishedChecks(input) : []),
   ].sort((a, b) => PROBLEM_CODES.indexOf(a.code) - PROBLEM_CODES.indexOf(b.code));
   return [...problems.map((each) => withLastError(input, each)), readyCondition(input)];
 }
@@ -88,6 +90,35 @@ function storageProblems(input: PlannerInput): readonly ProblemDraft[] {
       : problem;
   });
   return [...unmounted, ...failures];
+}
+
+/** A storage that fails its whole check has a problem of its own, unless the database has left it. */
+function unfinishedChecks(input: PlannerInput): readonly ProblemDraft[] {
+  const schedules = input.desired.backup?.schedules ?? [];
+  const used = [...destinationNames(input), ...schedules.map(({ storage }) => storage)];
+  return [...(input.observed.backup?.storages ?? [])].flatMap(
+    ([subject, { problem, listingFailure, locks }]) => {
+      if (problem !== null && used.includes(subject)) return [];
+      const problems: ProblemDraft[] = [];
+      const cause = problem?.message ?? listingFailure;
+      if (cause !== undefined && goodBackups(input).some(({ status }) => status.storage === subject))
+        problems.push({
+          code: 'StorageNotListed',
+          subject,
+          message: `the backups on BackupStorage ${subject} cannot be checked: ${cause}`,
+          remedies: [
+            manual('repair the storage; if it is gone for good, delete its Backups with --keep-backups'),
+          ],
+        });
+      if (locks?.problem !== undefined)
+        problems.push({
+          code: 'LocksNotExtended',
+          subject,
+          message: `the locks on BackupStorage ${subject} are not extended: ${locks.problem}`,
+        });
+      return problems;
+    },
+  );
 }
 
 /** The alert leaves half of the retention period for a repair. */

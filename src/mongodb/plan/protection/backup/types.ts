@@ -125,6 +125,8 @@ export interface ObservedStorage {
   readonly findings?: readonly StorageFinding[];
   /** Uids of the Backups that the last check skipped. */
   readonly unchecked?: readonly string[];
+  /** Why a folder with backups of the database could not be listed. */
+  readonly listingFailure?: string | undefined;
   readonly unreported?: readonly UnreportedBackup[];
   readonly hostsWithoutMarker?: readonly string[];
   /** With `spec.extendLocks`. */

@@ -1,5 +1,6 @@
 /** What the last check of a storage has found about some of its backups. */
 import { perObject } from '../../../../../base/memo.ts';
+import { type Bytes, MIB } from '../../../../../base/units.ts';
 import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import { listedRangeOf } from '../../../../plan/protection/backup/catalog/ranges.ts';
@@ -15,22 +16,63 @@ export interface CheckResults {
   readonly unchecked: readonly string[];
 }
 
-/** The store takes a status of 4 MiB, and a backup's finding can take 400 bytes of it. */
 const MOST_BACKUPS = 10_000;
 
 export const sizeWarnings = (backups: number): readonly string[] =>
   backups > MOST_BACKUPS
     ? [
-        `it has more than ${MOST_BACKUPS} backups, so its checks are slow and may not fit in its status; move some databases to a BackupStorage with another prefix or path`,
+        `it has more than ${MOST_BACKUPS} backups, so its checks are slow; move some databases to a BackupStorage with another prefix or path`,
       ]
     : [];
+
+/** The store takes a status of 4 MiB. */
+const RESULT_BYTES: Bytes = 3.5 * MIB;
+/** The size of a backup's shortest result. */
+const SHORT_BYTES: Bytes = 70;
+
+/**
+ * Shortens the findings that do not fit in the status. Damage is always named, and a backup whose range has ended counts as unchecked.
+ * Findings that a Backup does not show yet come first, so the others get their turn in later checks.
+ */
+export function fitResults(results: CheckResults, backups: readonly BackupObject[]): CheckResults {
+  const sizeOf = (value: unknown): Bytes => Buffer.byteLength(JSON.stringify(value)) + 1;
+  if (sizeOf(results) <= RESULT_BYTES) return results;
+  const statuses = new Map(backups.map(({ metadata, status }) => [metadata.uid, status]));
+  const urgencyOf = (finding: StorageFinding): number => {
+    const status = statuses.get(finding.uid) ?? {};
+    const isNew = compareEnds(finding, status) !== 0 || finding.rangeEndReason !== status.rangeEndReason;
+    if (finding.afterDeletion || (finding.rangeEndReason && isNew)) return 3;
+    return finding.problem || finding.rangeEndReason ? 2 : Number(isNew);
+  };
+  const byUrgency = Map.groupBy(results.findings, urgencyOf);
+  const findings: StorageFinding[] = [];
+  const unchecked = new Set(results.unchecked);
+  let room =
+    RESULT_BYTES - sizeOf([results.missing, results.unchecked]) - SHORT_BYTES * results.findings.length;
+  for (const finding of [3, 2, 1, 0].flatMap((urgency) => byUrgency.get(urgency) ?? [])) {
+    room -= sizeOf(finding) - SHORT_BYTES;
+    if (room >= 0) findings.push(finding);
+    else if (finding.problem) findings.push({ uid: finding.uid, problem: 'unusable' });
+    else if (finding.rangeEndReason) unchecked.add(finding.uid);
+  }
+  return { missing: results.missing, findings, unchecked: [...unchecked] };
+}
 
 /** A storage can hold the backups of thousands of databases, and each looks up only its own. */
 const indexOf = perObject(({ status }: StorageObject) => ({
   missing: new Set(status?.missing),
   findings: new Map(status?.findings?.map((finding) => [finding.uid, finding])),
   unchecked: new Set(status?.unchecked),
+  failures: new Map(
+    status?.listingFailures?.flatMap(({ folders, message }) => folders.map((folder) => [folder, message])),
+  ),
 }));
+
+export const listingFailureFor = (
+  storage: StorageObject,
+  backups: readonly Pick<BackupObject, 'status'>[],
+): string | undefined =>
+  backups.map(({ status }) => indexOf(storage).failures.get(status?.prefix ?? '')).find(Boolean);
 
 export function resultsFor(
   storage: StorageObject,
@@ -49,7 +91,7 @@ const summaryOf = perObject(({ metadata, status }: StorageObject): string =>
   JSON.stringify([
     [metadata.uid, metadata.generation, status?.observedGeneration],
     [status?.phase, status?.conditions, status?.identity, status?.hostsWithoutMarker],
-    [status?.protection, status?.unreported],
+    [status?.protection, status?.protectionFailure, status?.unreported, status?.comparisons],
   ]),
 );
 
@@ -64,7 +106,12 @@ export function storageInputs(storage: StorageObject, backups: readonly BackupOb
     storage,
     backups.map((backup) => backup.metadata),
   );
-  return [summaryOf(storage), isCheckedSince || lastChecked, JSON.stringify(results)];
+  return [
+    summaryOf(storage),
+    isCheckedSince || lastChecked,
+    JSON.stringify(results),
+    listingFailureFor(storage, backups),
+  ];
 }
 
 interface FolderUse {

@@ -23,11 +23,18 @@ import {
 import { mayHaveFinished, unreportedBackups } from '../catalog/unreportedBackups.ts';
 import type { ReconcilerDeps } from '../observe.ts';
 import { flawOf, snapshotVerdict, wasPasswordInUse } from '../snapshots/storageSnapshots.ts';
-import { compareWithListing, resultsFor, sizeWarnings } from './checkResults.ts';
+import {
+  compareWithListing,
+  fitResults,
+  listingFailureFor,
+  resultsFor,
+  sizeWarnings,
+} from './checkResults.ts';
+import { compareStorages, earlierDestinations, samePlaceText } from './samePlace.ts';
 import { storageHosts } from './storageHosts.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
 import { CHECK_INTERVAL, FolderListings, type Listing } from './storageListings.ts';
-import { checkProtection } from './storageLocks.ts';
+import { checkProtection, type LockResult, lockWarnings } from './storageLocks.ts';
 import {
   identityOf,
   markerFileOf,
@@ -40,16 +47,20 @@ import {
 const RETRY_INTERVAL: Millis = waitingPeriod(15 * SECOND);
 /** The agent remembers what a listing has read, so the next attempt continues from there. */
 const LIST_LIMIT: Millis = 5 * MINUTE;
-/** A check waits this long for all its listings. After that, it only spaces their starts. */
+/** A check waits this long for all its listings. Later checks collect the rest. */
 const LIST_WAIT: Millis = 10 * SECOND;
-const LIST_SPACING: Millis = 250;
+/** An SFTP server gets one at a time, because it limits the connections of an account. */
+const PARALLEL_LISTINGS = 4;
+/** The number of different causes of failed listings that a status names. */
+const MOST_CAUSES = 20;
 /** Each backup causes a check, whose work grows with all backups of the storage. This many add a second between two checks. */
 const BACKUPS_PER_SECOND_OF_PAUSE = 300;
 const NO_HOST = 'no connected host of their database is known to see the storage';
 const IN_RESTORE = 'RestoreInProgress';
 
 /** A listing, without the Backups that were deleted since, and with those that it did not look for. */
-type FolderResult = Listing & { readonly unchecked: readonly string[] };
+type FolderResult = Listing & { readonly folder: string; readonly unchecked: readonly string[] };
+type ComparedSurvey = Survey & Awaited<ReturnType<typeof compareStorages>>;
 
 export class StorageChecks implements Reconciler {
   readonly kind = 'BackupStorage';
@@ -59,7 +70,7 @@ export class StorageChecks implements Reconciler {
   readonly #listings = new Map<string, FolderListings>();
   readonly #surveys = new Map<
     string,
-    { readonly inputs: string; readonly at: Millis; readonly survey: Survey }
+    { readonly inputs: string; readonly at: Millis; readonly survey: ComparedSurvey }
   >();
 
   constructor(deps: ReconcilerDeps, wake: (uid: string) => void) {
@@ -73,6 +84,7 @@ export class StorageChecks implements Reconciler {
   }
 
   #forget(uid: string): void {
+    this.#listings.get(uid)?.keepOnly(new Set());
     this.#listings.delete(uid);
     this.#surveys.delete(uid);
   }
@@ -106,7 +118,9 @@ export class StorageChecks implements Reconciler {
     const backups = backupsAmong(users).filter(
       (user) => user.metadata.deletionTimestamp === null && wasCompleted(user.status ?? {}),
     );
-    let { missing = [], findings = [], hostsWithoutMarker = [] } = object.status ?? {};
+    let { missing = [], findings = [], hostsWithoutMarker = [], comparisons = [] } = object.status ?? {};
+    let unchecked: readonly string[] = [];
+    let isCompared = true;
     const doubtful = backupsAmong(users).filter((user) =>
       mayHaveFinished(user, informer.get(databaseKeyOf(user))),
     );
@@ -115,7 +129,7 @@ export class StorageChecks implements Reconciler {
     let listings: readonly FolderResult[] = [];
     let hanging: readonly string[] = [];
     let restic: ResticTrial | undefined;
-    let locks = { protection: object.status?.protection, isSettled: true };
+    let locks: LockResult = { protection: object.status?.protection, isSettled: true };
     const flaw = flawOf((await storages.snapshotAccess(namespace, name)).password);
     let passwordInUse = flaw !== null && wasPasswordInUse(object);
     let ready = {
@@ -126,7 +140,7 @@ export class StorageChecks implements Reconciler {
     };
     try {
       const survey = await this.#survey(object, users, backups, now);
-      ({ identity, hanging } = survey);
+      ({ identity, hanging, comparisons, isSettled: isCompared } = survey);
       // The earlier hosts of a database no longer need the storage.
       const current = storageHosts({ users: users.filter(({ kind }) => kind === 'MongoDB') });
       hostsWithoutMarker = survey.lacking.filter(
@@ -142,8 +156,12 @@ export class StorageChecks implements Reconciler {
       ({ restic } = succeeded(await storages.run({ kind: 'check', storage, withRestic }, hosts)));
       if (flaw !== null) passwordInUse ||= await this.#holdsSnapshots(storage, hosts);
       listings = await this.#list(object, users, backups, doubtful, resolve, now);
-      missing = listings.flatMap((listing) => listing.missing);
-      findings = listings.flatMap((listing) => listing.findings);
+      const results = {
+        missing: listings.flatMap((listing) => listing.missing),
+        findings: listings.flatMap((listing) => listing.findings),
+        unchecked: listings.flatMap((listing) => listing.unchecked),
+      };
+      ({ missing, findings, unchecked } = fitResults(results, backups));
       unreported = listings.flatMap((listing) => listing.unreported ?? []);
       locks = await checkProtection({ storages, object, storage, hosts, backups, now });
     } catch (failure) {
@@ -154,7 +172,7 @@ export class StorageChecks implements Reconciler {
     }
     const verdict = snapshotVerdict({ name, users, flaw, passwordInUse, restic });
     if (ready.status === 'True' && verdict.failure) ready = { ...ready, status: 'False', ...verdict.failure };
-    const unchecked = listings.flatMap((listing) => listing.unchecked);
+    const [failures, gone] = [failuresIn(listings), new Set(missing)];
     const waiting = ['AgentNotConnected', 'SecretMissing'].includes(ready.reason);
     const status = {
       observedGeneration: generation,
@@ -167,10 +185,13 @@ export class StorageChecks implements Reconciler {
           : [notMountedText(hostsWithoutMarker, name, identity?.location ?? '')]),
         ...hanging.filter((message) => message !== ready.message),
         ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
-        ...listingWarnings(listings),
+        ...failures.map(
+          ({ count, message }) => `${count} of its backups cannot be checked, because ${message}`,
+        ),
+        ...comparisons.flatMap(({ storage, place }) => (place === 'Same' ? samePlaceText(storage) : [])),
         ...sizeWarnings(backups.length),
         ...verdict.warnings,
-        ...(locks.protection?.problem ? [`the locks are not extended: ${locks.protection.problem}`] : []),
+        ...lockWarnings(object, locks),
         ...this.#limitWarnings(object, users),
         ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
           ? [
@@ -179,14 +200,19 @@ export class StorageChecks implements Reconciler {
           : []),
       ],
       lastChecked: timeText(now),
-      backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
+      backups: backups.filter(({ metadata }) => !gone.has(metadata.uid)).length,
       ...(identity && { identity }),
       ...(locks.protection && { protection: locks.protection }),
+      ...(locks.failure && { protectionFailure: locks.failure }),
+      ...(comparisons.length > 0 && { comparisons }),
       keepsUnsuitablePassword: passwordInUse,
       ...(hostsWithoutMarker.length > 0 && { hostsWithoutMarker }),
       missing,
       findings,
       ...(unchecked.length > 0 && { unchecked }),
+      ...(failures.length > 0 && {
+        listingFailures: failures.map(({ message, folders }) => ({ message, folders })),
+      }),
       ...(unreported.length > 0 && { unreported }),
     };
     await store.commit({
@@ -197,6 +223,7 @@ export class StorageChecks implements Reconciler {
       ready.status === 'True' &&
       restic?.state !== 'untested' &&
       locks.isSettled &&
+      isCompared &&
       unchecked.length + hostsWithoutMarker.length + hanging.length === 0 &&
       !doubtful.some((backup) => isUnfinished(backup.status ?? {}));
     const interval = this.#listings.get(uid)?.interval ?? CHECK_INTERVAL;
@@ -222,15 +249,17 @@ export class StorageChecks implements Reconciler {
     users: readonly StorageUser[],
     backups: readonly BackupObject[],
     now: Millis,
-  ): Promise<Survey> {
-    const { storages, agents } = this.#deps;
+  ): Promise<ComparedSurvey> {
+    const { storages, agents, informer } = this.#deps;
     const { namespace, name, uid, generation, annotations } = object.metadata;
     const root = withoutMarker(await storages.resolve(namespace, name, ''));
     const preferred = storageHosts({ users });
     const hosts = (await storages.hostsFor({ kind: 'check', storage: root }, preferred)).filter((host) =>
       supports(agents.host(host)?.facts, 'storageMarker'),
     );
+    const others = earlierDestinations(informer, object, users);
     const inputs = JSON.stringify([
+      others.map(({ object: { metadata, status } }) => [metadata.uid, metadata.generation, status?.phase]),
       generation,
       annotations,
       hosts,
@@ -240,9 +269,11 @@ export class StorageChecks implements Reconciler {
     const last = this.#surveys.get(uid);
     if (last?.inputs === inputs && Math.abs(now - last.at) < CHECK_INTERVAL) return last.survey;
     this.#surveys.delete(uid);
-    const survey = await surveyStorage({ storages, object, root, users, backups, hosts });
-    if (survey.wasEmptied) this.#listings.delete(uid);
-    if (survey.seeing.length === hosts.length) this.#surveys.set(uid, { inputs, at: now, survey });
+    const own = await surveyStorage({ storages, object, root, users, backups, hosts });
+    const survey = { ...own, ...(await compareStorages(storages, object, others)) };
+    if (survey.wasEmptied) this.#forget(uid);
+    if (survey.seeing.length === hosts.length && survey.isSettled)
+      this.#surveys.set(uid, { inputs, at: now, survey });
     return survey;
   }
 
@@ -258,14 +289,14 @@ export class StorageChecks implements Reconciler {
     const { metadata } = object;
     const password = await storages.passwordRevision(object);
     const listings =
-      this.#listings.get(metadata.uid) ?? new FolderListings(clock, () => this.#wake(metadata.uid));
+      this.#listings.get(metadata.uid) ??
+      new FolderListings(clock, object.spec.type === 'SFTP' ? 1 : PARALLEL_LISTINGS, () =>
+        this.#wake(metadata.uid),
+      );
     this.#listings.set(metadata.uid, listings);
     const folders = Map.groupBy([...backups, ...doubtful], folderOf);
-    listings.keepOnly(new Set(folders.keys()));
-    const deadline = clock.now() + LIST_WAIT;
     const databases = users.filter(({ kind }) => kind === 'MongoDB');
-    const results: FolderResult[] = [];
-    for (const [folder, sought] of folders) {
+    const requests = [...folders].map(([folder, sought]) => {
       const activity = sought[0] && backupActivity(informer.get(databaseKeyOf(sought[0])));
       const expected = sought.filter((backup) => wasCompleted(backup.status ?? {}));
       const candidates = sought.filter((backup) => !wasCompleted(backup.status ?? {}));
@@ -278,20 +309,20 @@ export class StorageChecks implements Reconciler {
         activity,
         this.#awaitingLastWrites(expected),
       ]);
-      const listing = await listings.latest(folder, {
-        inputs,
-        postpone: activity === IN_RESTORE,
-        wait: Math.max(deadline - clock.now(), LIST_SPACING),
-        list: () =>
-          resolve(folder)
-            .then((storage) => this.#listFolder(object, storage, databases, expected, candidates))
-            .catch((failure: unknown) =>
-              notListed(object, expected, `listing them failed: ${asBelayError(failure).message}`),
-            ),
-      });
-      results.push(resultOf(listing ?? previousListing(object, expected), expected));
-    }
-    return results;
+      const list = (): Promise<Listing> =>
+        resolve(folder)
+          .then((storage) => this.#listFolder(object, storage, databases, expected, candidates))
+          .catch((failure: unknown) => {
+            // Without the folder's name, the folders that fail for one cause have one message.
+            const cause = asBelayError(failure).message.replace(`/${folder}: `, ': ');
+            return notListed(object, expected, `listing them failed: ${cause}`);
+          });
+      return [folder, { inputs, postpone: activity === IN_RESTORE, list, expected }] as const;
+    });
+    const latest = await listings.latest(new Map(requests), LIST_WAIT);
+    return requests.map(([folder, { expected }]) =>
+      resultOf(folder, latest.get(folder) ?? previousListing(object, expected), expected),
+    );
   }
 
   /** The uids of the Backups whose database is gone, and whose range awaits a listing from after that. */
@@ -393,7 +424,13 @@ function previousListing(storage: StorageObject, backups: readonly BackupObject[
   const until =
     phase === 'Ready' && observedGeneration === storage.metadata.generation ? timeOf(lastChecked) : 0;
   const checked = backups.filter(({ status }) => timeOf(status?.finishedAt) < until).map(uidOf);
-  return { checked: checked.filter((uid) => !unchecked.includes(uid)), missing, findings };
+  const failure = listingFailureFor(storage, backups);
+  return {
+    checked: checked.filter((uid) => !unchecked.includes(uid)),
+    missing,
+    findings,
+    ...(failure && { failure }),
+  };
 }
 
 /** The database keeps its last results, and does not stop the backups of the others. */
@@ -403,18 +440,28 @@ const notListed = (storage: StorageObject, backups: readonly BackupObject[], fai
   failure,
 });
 
-function resultOf(listing: Listing, backups: readonly BackupObject[]): FolderResult {
+function resultOf(folder: string, listing: Listing, backups: readonly BackupObject[]): FolderResult {
   const [uids, checked] = [new Set(backups.map(uidOf)), new Set(listing.checked)];
   return {
     ...listing,
+    folder,
     missing: listing.missing.filter((uid) => uids.has(uid)),
     findings: listing.findings.filter(({ uid }) => uids.has(uid)),
     unchecked: [...uids].filter((uid) => !checked.has(uid)),
   };
 }
 
-const listingWarnings = (results: readonly FolderResult[]): readonly string[] =>
-  [...Map.groupBy(results, ({ failure }) => failure)].flatMap(([failure, failed]) => {
-    const { length } = failed.flatMap(({ unchecked }) => unchecked);
-    return failure && length > 0 ? `${length} of its backups cannot be checked, because ${failure}` : [];
-  });
+/** The failed listings by their cause, with the number of their backups. */
+function failuresIn(
+  results: readonly FolderResult[],
+): readonly { readonly message: string; readonly folders: readonly string[]; readonly count: number }[] {
+  const failed = results.filter(({ failure, unchecked }) => failure && unchecked.length > 0);
+  const named = [...new Set(failed.map(({ failure }) => failure))].slice(0, MOST_CAUSES);
+  const causeOf = ({ failure = '' }: Listing): string =>
+    named.includes(failure) ? failure : "listing them failed, like others in the storage's warnings";
+  return [...Map.groupBy(failed, causeOf)].map(([message, group]) => ({
+    message,
+    folders: group.map(({ folder }) => folder),
+    count: group.flatMap(({ unchecked }) => unchecked).length,
+  }));
+}

@@ -1,6 +1,6 @@
 /** Each host has a directory of its own, or shares one, at the storage's path. The agent's storage commands run on them. */
 
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -185,4 +185,15 @@ test.each<Partial<StorageCommand>>([
     code: 'StorageNotMounted',
   });
   expect(filesOn('local/orders')).toEqual([`${BACKUP}.pbm.json`]);
+});
+
+test.each(['', 'altered', null])('a marker with the contents %j is written again', async (contents) => {
+  const users = [ORDERS, backupOn('shared', 'orders', ['b'])];
+  const { identity } = await survey(users);
+  const file = join(directory, 'shared', identity?.marker ?? '');
+  const original = readFileSync(file);
+  if (contents === null) rmSync(file);
+  else writeFileSync(file, contents);
+  expect(await survey(users, identity)).toMatchObject({ identity, seeing: ['b', 'c'] });
+  expect(readFileSync(file)).toEqual(original);
 });

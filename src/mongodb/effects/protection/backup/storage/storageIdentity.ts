@@ -18,6 +18,8 @@ interface View {
   readonly seeing: readonly string[];
   /** The hosts that are known not to see it. A host that gave no answer is in neither list. */
   readonly lacking: readonly string[];
+  /** The hosts that see it with other contents. */
+  readonly altered: readonly string[];
   /** A message for each host whose mount does not respond. */
   readonly hanging: readonly string[];
   /** It is on another file system than the root directory. */
@@ -64,6 +66,8 @@ export async function surveyStorage(input: SurveyInput): Promise<Survey> {
     await write(input, marker, view.lacking);
     view = await viewOf(input, marker);
   }
+  // Only the file's name identifies the storage, so a failed repair changes nothing.
+  await repair(input, marker, view.altered[0]).catch(() => {});
   return { identity: { marker, location: storageLocation(root), confirmed }, wasEmptied, ...view };
 }
 
@@ -91,6 +95,7 @@ async function viewOf(input: SurveyInput, marker: string): Promise<View> {
   return {
     seeing: hosts.filter((_, i) => answers[i]?.present === true),
     lacking: hosts.filter((_, i) => answers[i]?.present === false),
+    altered: hosts.filter((_, i) => answers[i]?.altered),
     hanging: hosts.flatMap((host, i) => {
       const result = results[i];
       return result?.ok === false && result.hanging ? onHost(host, result.message) : [];
@@ -112,6 +117,16 @@ async function write(
     if (others.length === 0) throw failure;
     await write(input, marker, others);
   }
+}
+
+/** Writes the marker again, unless the host has lost its mount meanwhile. */
+async function repair(
+  { storages, root }: SurveyInput,
+  name: string,
+  host: string | undefined,
+): Promise<void> {
+  const storage = root.type === 'filesystem' ? { ...root, marker: `${root.path}/${name}` } : root;
+  if (host) await storages.runOn(host, { kind: 'marker', storage, name, action: 'write' }, MARKER_LIMIT);
 }
 
 /** If no host of these backups sees the marker, writes it where they are. Returns whether it did. */

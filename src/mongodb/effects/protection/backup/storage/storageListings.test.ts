@@ -10,7 +10,7 @@ async function listedAt(
 ): Promise<readonly number[]> {
   let second = 0;
   const clock: Clock = { now: () => second * SECOND, at: () => () => {} };
-  const listings = new FolderListings(clock, () => {});
+  const listings = new FolderListings(clock, 1, () => {});
   const seconds: number[] = [];
   const list = async (): Promise<Listing> => {
     seconds.push(second);
@@ -18,7 +18,7 @@ async function listedAt(
   };
   for (; second < 1_800; second++) {
     const inputs = String(Math.min(second, inputsChangeUntil));
-    await listings.latest('shop', { inputs, postpone: false, wait: SECOND, list });
+    await listings.latest(new Map([['shop', { inputs, postpone: false, list }]]), SECOND);
   }
   return seconds;
 }

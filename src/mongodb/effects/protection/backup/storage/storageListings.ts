@@ -8,6 +8,8 @@ import type { StorageFinding, UnreportedBackup } from '../../../../plan/protecti
 export const CHECK_INTERVAL: Millis = 10 * MINUTE;
 /** A member may write lost oplog files again, and a user may put files back. The interval doubles while the loss stays. */
 const INTERVAL_AFTER_LOSS: Millis = 15 * SECOND;
+/** A listing that takes longer gives its turn to the next one, and continues. */
+const TURN: Millis = 30 * SECOND;
 
 /** What a listing says about the Backups of one folder. */
 export interface Listing {
@@ -25,7 +27,6 @@ interface Request {
   readonly inputs: string;
   /** Postpones that until the next periodic listing, or until a request without it. */
   readonly postpone: boolean;
-  readonly wait: Millis;
   /** Never rejects. */
   readonly list: () => Promise<Listing>;
 }
@@ -36,7 +37,8 @@ interface Folder {
   /** From `at` to the next periodic listing. */
   interval: Millis;
   /** `late`: it has ended, and no check has collected it yet. */
-  state: 'idle' | 'running' | 'late';
+  state: 'idle' | 'queued' | 'running' | 'late';
+  list: Request['list'];
   last?: Listing;
 }
 
@@ -58,38 +60,87 @@ export class FolderListings {
   readonly #clock: Clock;
   readonly #ended: () => void;
   readonly #folders = new Map<string, Folder>();
+  /** The folders that wait for a turn. A changed one is in both, and the queues alternate, so a long round delays no new backup. */
+  readonly #changed = new Set<Folder>();
+  readonly #queued = new Set<Folder>();
+  #turnsTaken = 0;
+  #freeTurns: number;
+  /** The listings that `latest` is waiting for. */
+  readonly #awaited = new Map<Folder, () => void>();
 
   /** `ended` is called when a listing ends that was not waited for. */
-  constructor(clock: Clock, ended: () => void) {
+  constructor(clock: Clock, parallel: number, ended: () => void) {
     this.#clock = clock;
+    this.#freeTurns = parallel;
     this.#ended = ended;
   }
 
-  /** Starts a listing if one is due, and returns the last that has ended. */
-  async latest(name: string, { inputs, postpone, wait, list }: Request): Promise<Listing | undefined> {
-    const now = this.#clock.now();
+  /** Forgets the other folders, starts the listings that are due, and waits a limited time. Returns the last listing of each folder. */
+  async latest(
+    requests: ReadonlyMap<string, Request>,
+    wait: Millis,
+  ): Promise<ReadonlyMap<string, Listing | undefined>> {
+    this.keepOnly(requests);
+    const due = [...requests].flatMap(([name, request]) => this.#request(name, request) ?? []);
+    const ends = due.map((folder) => new Promise<void>((resolve) => this.#awaited.set(folder, resolve)));
+    this.#startQueued();
+    await within(this.#clock, wait, 'the listings', Promise.all(ends)).catch(() => {});
+    this.#awaited.clear();
+    return new Map([...this.#folders].map(([name, { last }]) => [name, last]));
+  }
+
+  /** Returns the folder if it has joined the queue. */
+  #request(name: string, { inputs, postpone, list }: Request): Folder | null {
     const folder = this.#folders.get(name) ?? {
-      inputs: '',
+      inputs,
+      list,
       at: Number.NEGATIVE_INFINITY,
       interval: CHECK_INTERVAL,
       state: 'idle',
     };
     this.#folders.set(name, folder);
-    if (folder.state === 'running') return folder.last;
-    const retry = folder.state === 'idle' && folder.last?.failure !== undefined;
+    const { state } = folder;
+    if (state === 'running') return null;
+    const retry = state === 'idle' && folder.last?.failure !== undefined;
     const changed = folder.inputs !== inputs && !postpone;
-    Object.assign(folder, { inputs: postpone ? '' : inputs, state: 'idle' });
-    const isDue = Math.abs(now - folder.at) >= folder.interval;
-    if (!retry && !changed && !isDue) return folder.last;
+    Object.assign(folder, { list, inputs: postpone ? '' : inputs });
+    if (changed) this.#changed.add(folder);
+    if (state === 'queued') return null;
+    const isDue = Math.abs(this.#clock.now() - folder.at) >= folder.interval;
+    folder.state = retry || changed || isDue ? 'queued' : 'idle';
+    if (folder.state === 'idle') return null;
     // Only a periodic listing doubles the interval, because a loss causes several changes within seconds.
     if (isDue) folder.interval = Math.min(2 * folder.interval, CHECK_INTERVAL);
-    Object.assign(folder, { at: now, state: 'running' });
-    const running = list();
-    await within(this.#clock, wait, name, running).then(
-      (last) => record(folder, last, 'idle'),
-      () => void running.then((last) => record(folder, last, 'late')).then(this.#ended),
-    );
-    return folder.last;
+    this.#queued.add(folder);
+    return folder;
+  }
+
+  #startQueued(): void {
+    while (this.#freeTurns > 0) {
+      const [folder] = this.#turnsTaken % 2 === 0 && this.#changed.size > 0 ? this.#changed : this.#queued;
+      if (folder === undefined) return;
+      this.#dequeue(folder);
+      this.#turnsTaken++;
+      this.#freeTurns--;
+      const release = (): void => {
+        this.#freeTurns++;
+        this.#startQueued();
+      };
+      within(this.#clock, TURN, 'a listing', this.#run(folder)).then(release, release);
+    }
+  }
+
+  async #run(folder: Folder): Promise<void> {
+    Object.assign(folder, { at: this.#clock.now(), state: 'running' });
+    const listing = await folder.list();
+    const resolve = this.#awaited.get(folder);
+    record(folder, listing, resolve ? 'idle' : 'late');
+    (resolve ?? this.#ended)();
+  }
+
+  #dequeue(folder: Folder): void {
+    this.#changed.delete(folder);
+    this.#queued.delete(folder);
   }
 
   /** The shortest interval between two listings of a folder. */
@@ -100,7 +151,11 @@ export class FolderListings {
     );
   }
 
-  keepOnly(names: ReadonlySet<string>): void {
-    for (const name of this.#folders.keys()) if (!names.has(name)) this.#folders.delete(name);
+  keepOnly(names: Pick<ReadonlySet<string>, 'has'>): void {
+    for (const [name, folder] of this.#folders) {
+      if (names.has(name)) continue;
+      this.#folders.delete(name);
+      this.#dequeue(folder);
+    }
   }
 }

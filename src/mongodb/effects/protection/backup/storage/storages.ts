@@ -140,6 +140,19 @@ export interface LocalAccess {
   run(command: StorageCommand, timeoutMillis: Millis): Promise<StorageResult>;
 }
 
+/** Where a resolved folder comes from. */
+interface Origin {
+  readonly object: StorageObject;
+  readonly folder: string;
+}
+
+/** Returns the result of a command that must not run, or null. */
+export type CommandGuard = (
+  storages: Storages,
+  kind: StorageCommand['kind'],
+  target: Origin & { readonly hosts: readonly string[] },
+) => Promise<StorageResult | null>;
+
 export class Storages {
   readonly #store: Pick<Store, 'get'>;
   readonly #secrets: UserSecrets;
@@ -147,10 +160,17 @@ export class Storages {
   readonly #local: LocalAccess | undefined;
   /** The resolved folders that `#local` serves. */
   readonly #reachable = new WeakSet<StorageTarget>();
-  /** For the resolved folders of a bucket, the hosts that reach another bucket at its address. */
-  readonly #withoutMarker = new WeakMap<StorageTarget, readonly string[]>();
+  readonly #origins = new WeakMap<StorageTarget, Origin>();
+  readonly #guard: CommandGuard | undefined;
 
-  constructor(store: Pick<Store, 'get'>, secrets: UserSecrets, agents: Agents, local?: LocalAccess) {
+  constructor(
+    store: Pick<Store, 'get'>,
+    secrets: UserSecrets,
+    agents: Agents,
+    local?: LocalAccess,
+    guard?: CommandGuard,
+  ) {
+    this.#guard = guard;
     this.#local = local;
     this.#store = store;
     this.#secrets = secrets;
@@ -166,11 +186,10 @@ export class Storages {
   async resolveIn(object: StorageObject, folder: string): Promise<StorageTarget> {
     const storage = folderOf(object.spec, folder);
     const marker = markerFileOf(object);
-    if (storage.type === 'filesystem') return { ...storage, ...(marker && { marker }) };
     const keys = await Promise.all(keySecretsOf(object).map((secret) => this.#key(secret)));
-    const resolved = withKeys(storage, keys);
+    const resolved = { ...withKeys(storage, keys), ...(marker && { marker }) };
     if (keys.length > 0 && this.#local?.serves(object)) this.#reachable.add(resolved);
-    this.#withoutMarker.set(resolved, object.status?.hostsWithoutMarker ?? []);
+    this.#origins.set(resolved, { object, folder });
     return resolved;
   }
 
@@ -231,7 +250,9 @@ export class Storages {
    */
   async hostsFor(command: StorageCommand, preferred: readonly string[]): Promise<readonly string[]> {
     const { storage, snapshots } = command;
-    const excluded = this.#withoutMarker.get(storage) ?? [];
+    // These hosts reach another bucket at its address. For a directory, the agent itself looks for the marker.
+    const excluded =
+      (storage.type !== 'filesystem' && this.#origins.get(storage)?.object.status?.hostsWithoutMarker) || [];
     const rank = (facts: HostFacts): number =>
       (['snapshots', 'storageMarker', 'shardedSnapshots', 'oplogArchive'] as const).filter((name) =>
         supports(facts, name),
@@ -261,6 +282,9 @@ export class Storages {
     timeoutMillis: Millis = STORAGE_LIMIT,
   ): Promise<StorageResult & { readonly host?: string }> {
     const { storage } = command;
+    const origin = this.#origins.get(storage);
+    const withheld = origin && (await this.#guard?.(this, command.kind, { ...origin, hosts: preferred }));
+    if (withheld) return withheld;
     const hosts = await this.hostsFor(command, preferred);
     if (hosts.length === 0 && this.#local !== undefined && this.#reachable.has(storage))
       return this.#local.run(command, timeoutMillis);

@@ -12,7 +12,7 @@ import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { copiesOf, destinationNames, destinationsOf } from '../destinations.ts';
-import { mountObstacle } from '../mounts.ts';
+import { mountObstacle, SAME_LOCATION } from '../mounts.ts';
 import { backedUpSets, backupState, isContinuous } from '../state.ts';
 import type { ArchiveTarget, MemberArchives } from '../types.ts';
 import { backupMemberAhead, commitStall } from './commitPoint.ts';
@@ -70,6 +70,7 @@ export function archiveTargets(input: PlannerInput, view: MemberView): readonly 
     .filter((each) => each !== undefined)
     .filter((each) => hasSecrets(input, each) || (each === target && copies.length === 0))
     .filter(isReachable)
+    .filter(({ storage }) => observed.backup?.storages.get(storage)?.problem?.reason !== SAME_LOCATION)
     .slice(0, supports(view.facts, 'moreArchives') ? undefined : capacity);
 }
 

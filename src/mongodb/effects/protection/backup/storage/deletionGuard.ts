@@ -1,0 +1,100 @@
+/** Keeps a deletion through one BackupStorage from reaching the backups of another. It tests that just before each deletion. */
+import { asBelayError } from '../../../../../base/error.ts';
+import type { Informer } from '../../../../../engine/informer.ts';
+import { destinationStorages } from '../../../../../model/kinds/recoveryWindow.ts';
+import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
+import { wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
+import { BACKUP_FINALIZER } from '../../../core/names.ts';
+import { type BackupIndex, backupsAmong, databaseKeyOf, type StorageObject } from '../catalog/objects.ts';
+import { comparisonOf, isSamePlace, markerAt, type Place, samePlaceText } from './samePlace.ts';
+import { storageHosts } from './storageHosts.ts';
+import { type CommandGuard, identityOf, type Storages } from './storages.ts';
+
+const DELETIONS: readonly StorageCommand['kind'][] = ['pruneOplog', 'deleteBackup', 'purge'];
+
+/** Another storage that has backups in the folder. */
+interface Neighbour extends Place {
+  /** Those of the backups' database, with its main storage first. */
+  readonly destinations: readonly string[];
+}
+
+function neighboursOf(
+  informer: Informer,
+  backupIndex: BackupIndex,
+  { metadata: own }: StorageObject,
+  folder: string,
+): readonly Neighbour[] {
+  return informer.all('BackupStorage').flatMap((object) => {
+    if (object.metadata.namespace !== own.namespace || object.metadata.name === own.name) return [];
+    const users = backupIndex.usersOf(object.metadata);
+    const backups = backupsAmong(users).filter(
+      ({ metadata, status }) =>
+        status?.prefix === folder &&
+        wasCompleted(status) &&
+        metadata.deletionTimestamp === null &&
+        metadata.finalizers.includes(BACKUP_FINALIZER),
+    );
+    if (backups[0] === undefined) return [];
+    const destinations = destinationStorages(informer.get(databaseKeyOf(backups[0]))?.spec);
+    return { object, destinations, hosts: storageHosts({ users, backups }) };
+  });
+}
+
+/** What becomes of a deletion if the neighbour is the same place. A skipped one is left to the neighbour. */
+function ruleFor(
+  kind: StorageCommand['kind'],
+  own: string,
+  { object, destinations }: Neighbour,
+): 'run' | 'skip' | 'refuse' {
+  if (kind === 'purge') return 'skip';
+  // Either of them may have the longer window.
+  if (destinations.includes(own) && destinations.includes(object.metadata.name)) return 'refuse';
+  // A backup is deleted by its name, and a storage that the database has left follows the main storage's window.
+  return kind === 'deleteBackup' || destinations[0] === own ? 'run' : 'skip';
+}
+
+/** While the neighbour cannot be written, the last test and the marker files decide. Throws if they leave a doubt. */
+async function isShared(storages: Storages, own: Place, other: Neighbour, folder: string): Promise<boolean> {
+  const [ownMarker, otherMarker] = [own, other].map(({ object }) => identityOf(object)?.marker);
+  // The agents are too old for marker files, and so for copies.
+  if (ownMarker === undefined && otherMarker === undefined) return false;
+  try {
+    if (other.object.status?.phase === 'Ready') return await isSamePlace(storages, own, other, folder);
+  } catch (failure) {
+    // The hosts need not reach a storage that the database has left.
+    if (other.destinations.includes(other.object.metadata.name)) throw failure;
+  }
+  if ([comparisonOf(own.object, other.object), comparisonOf(other.object, own.object)].includes('Same'))
+    return true;
+  if (otherMarker && (await markerAt(storages, own, '', otherMarker, 'read')))
+    throw new Error(
+      `it has that storage's marker file ${otherMarker}; repair that storage, or delete the file if it is only a copy`,
+    );
+  if (ownMarker && !(await markerAt(storages, own, '', ownMarker, 'read')))
+    throw new Error('its own marker file is missing');
+  return false;
+}
+
+export const deletionGuard =
+  (informer: Informer, backupIndex: BackupIndex): CommandGuard =>
+  async (storages, kind, { folder, ...own }) => {
+    if (!DELETIONS.includes(kind)) return null;
+    const { name } = own.object.metadata;
+    const refusal = (cause: string): StorageResult => ({
+      ok: false,
+      code: 'StorageUnavailable',
+      message: `nothing is deleted on BackupStorage ${name}, because ${cause}`,
+    });
+    for (const neighbour of neighboursOf(informer, backupIndex, own.object, folder)) {
+      const [rule, other] = [ruleFor(kind, name, neighbour), neighbour.object.metadata.name];
+      try {
+        if (rule !== 'run' && (await isShared(storages, own, neighbour, folder)))
+          return rule === 'skip' ? { ok: true, found: [] } : refusal(samePlaceText(other));
+      } catch (failure) {
+        return refusal(
+          `it could not be told apart from BackupStorage ${other}: ${asBelayError(failure).message}`,
+        );
+      }
+    }
+    return null;
+  };

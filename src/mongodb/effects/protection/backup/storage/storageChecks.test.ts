@@ -1,0 +1,121 @@
+/** Whole checks of one bucket, with a manual clock and given answers of its agent. */
+import { expect, test } from 'vitest';
+import { ManualClock } from '../../../../../../test/support/engine/clock.ts';
+import { DAY, HOUR, MIB, MINUTE, SECOND } from '../../../../../base/units.ts';
+import { FEATURES } from '../../../../../protocol/features.ts';
+import type { StorageCommand } from '../../../../../protocol/storageCommands.ts';
+import type { BackupObject, StorageObject } from '../catalog/objects.ts';
+import { fitResults, listingFailureFor } from './checkResults.ts';
+import { StorageChecks } from './storageChecks.ts';
+import { Storages } from './storages.ts';
+
+const PROTECTION = { versioning: 'Enabled', lock: { mode: 'COMPLIANCE', days: 37 }, keysCanDelete: false };
+const failure = (message: string) => ({ ok: false, code: 'StorageUnavailable', message });
+
+const backupsOf = (length: number) =>
+  Array.from({ length }, (_, i) => ({
+    kind: 'Backup',
+    metadata: { namespace: 'default', uid: String(i).padStart(36, '0'), deletionTimestamp: null },
+    spec: { mongodbResourceRef: { name: `db${i}` } },
+    status: { state: 'Succeeded', prefix: `default/db${i}`, source: { hosts: ['a'] } },
+  })) as unknown as BackupObject[];
+
+function bucket(databases: number, answer: (command: StorageCommand, clock: ManualClock) => unknown) {
+  const [clock, backups] = [new ManualClock(), backupsOf(databases)];
+  let object = {
+    metadata: { namespace: 'default', name: 's3', uid: 's3', generation: 1 },
+    spec: { type: 'S3', bucket: 'b', prefix: '', extendLocks: true },
+  } as StorageObject;
+  const host = { connected: true, facts: { name: 'a', features: FEATURES } };
+  const agents = {
+    hosts: () => [host],
+    host: () => host,
+    storage: async (_: string, command: StorageCommand) =>
+      (await answer(command, clock)) || {
+        ok: true,
+        found: [],
+        marker: { present: true },
+        protection: PROTECTION,
+        lockedUntil: clock.now() + 37 * DAY,
+      },
+  };
+  const store = {
+    get: async () => object,
+    commit: async ({ status }: { status: { value: StorageObject['status'] }[] }) => {
+      object = { ...object, status: status[0]!.value };
+    },
+  };
+  const deps = {
+    clock,
+    store,
+    agents,
+    storages: new Storages(store as never, {} as never, agents as never),
+    informer: { byUid: () => object, get: () => null },
+    backupIndex: { usersOf: () => backups },
+    fenceOf: () => ({}),
+    returning: { until: 0 },
+  };
+  const checks = new StorageChecks(deps as never, () => {});
+  const check = (): unknown => checks.reconcile('s3').then((next) => clock.at(next!, check));
+  check();
+  return { backups, after: (time: number) => clock.advance(time).then(() => object) };
+}
+
+test('1,000 databases are listed a few at a time within one period, also if some listings hang', async () => {
+  let [running, most] = [0, 0];
+  const { after } = bucket(1_000, async ({ kind, storage }, clock) => {
+    if (kind !== 'list') return;
+    const hangs = 'prefix' in storage && /db\d$/.test(storage.prefix);
+    most = Math.max(most, ++running);
+    await new Promise<void>((resolve) => clock.at(clock.now() + (hangs ? HOUR : SECOND), resolve));
+    running--;
+  });
+  expect((await after(11 * SECOND)).status?.phase).toBe('Ready');
+  expect((await after(6 * MINUTE)).status?.unchecked).toHaveLength(10);
+  expect(most).toBe(14);
+});
+
+test('a failed listing names its cause for its own database, until it succeeds', async () => {
+  let fails = true;
+  const { after, backups } = bucket(
+    2,
+    ({ kind, storage }) =>
+      fails && kind === 'list' && 'prefix' in storage && storage.prefix.endsWith('1') && failure('SlowDown'),
+  );
+  const causes = (object: StorageObject) => backups.map((backup) => listingFailureFor(object, [backup]));
+  expect(causes(await after(MINUTE))).toEqual([undefined, 'listing them failed: SlowDown']);
+  fails = false;
+  expect(causes(await after(MINUTE))).toEqual([undefined, undefined]);
+});
+
+test('a failing extension keeps its cause, and is repeated less and less often', async () => {
+  let attempts = 0;
+  const { after } = bucket(1, ({ kind }) => kind === 'extendLocks' && ++attempts < 16 && failure('SlowDown'));
+  expect((await after(DAY)).status?.protection).toMatchObject({ problem: 'SlowDown', failures: attempts });
+  const { status } = await after(DAY);
+  expect([attempts, status?.protection?.problem, status?.protection?.protectedUntil]).toEqual([
+    16,
+    undefined,
+    expect.any(String),
+  ]);
+});
+
+test.for([
+  ['protection', failure('SlowDown'), 'could not be tested: SlowDown'],
+  ['protection', { ok: true, protection: { ...PROTECTION, changesDates: true } }, "changes a file's date"],
+  ['extendLocks', { ...failure(''), lockedUntil: 2e12 }, 'stay locked in governance mode'],
+] as const)('the answer to %s %j is a lasting warning', async ([command, answer, warning]) => {
+  const { status } = await bucket(0, ({ kind }) => kind === command && answer).after(2 * HOUR);
+  expect(status?.warnings).toEqual([expect.stringContaining(warning)]);
+});
+
+test('the findings of 35,000 backups fit in a status, and none of those backups looks sound', () => {
+  const [backups, text] = [backupsOf(35_000), 'x'.repeat(400)];
+  const findings = backups.map(({ metadata: { uid } }, i) =>
+    i % 2 ? { uid, problem: text } : { uid, rangeEndReason: text },
+  );
+  const fitted = fitResults({ missing: [], unchecked: [], findings }, backups);
+  expect(JSON.stringify(fitted).length).toBeLessThan(3.6 * MIB);
+  expect(fitted.findings.filter(({ problem }) => problem)).toHaveLength(17_500);
+  expect(fitted.findings.length + fitted.unchecked.length).toBe(35_000);
+});

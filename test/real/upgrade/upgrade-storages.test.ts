@@ -1,0 +1,125 @@
+// @module-tag archive
+/**
+ * Upgrades an installation of Belay 0.6.0 with what that release added: records, proofs and copies. One of its copies is a
+ * symbolic link to the main storage. The tests run in order.
+ */
+import { cpSync, globSync, mkdirSync, symlinkSync } from 'node:fs';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { Backups, documentOf } from '../../support/backups.ts';
+import { nextSecond } from '../../support/bank.ts';
+import { Database } from '../../support/database.ts';
+import { MONGODB_7 } from '../../support/mongodb.ts';
+import { installRelease } from '../../support/release.ts';
+import { resticEnvironment } from '../../support/restic.ts';
+import { contents, insert, ONE_MEMBER } from '../../support/restores.ts';
+import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
+import { BELAY, Stack, terminate } from '../../support/stack.ts';
+
+const OFFSITE = { storage: 'offsite' };
+let stack: Stack;
+let db: Database;
+let backups: Backups;
+let time: string;
+let proven: readonly (string | undefined)[];
+let pids: readonly number[];
+
+const storageIn = (name: string) =>
+  documentOf('BackupStorage', name, { type: 'Filesystem', path: `${stack.dir}/${name}`, ...ENCRYPTION });
+const setCopies = (...copies: readonly object[]) => db.apply(windowPolicy('disk', { copies }));
+
+/** Returns the proven snapshot of each destination, once all of them can restore the present. */
+async function untilProtected(count: number) {
+  const now = await nextSecond();
+  const { destinations = [] } = await backups.untilSummary(
+    ({ destinations }) =>
+      destinations?.length === count &&
+      destinations.every(
+        ({ proof, restorable }) =>
+          proof?.state === 'Proven' && restorable.some(({ to }) => Date.parse(to) >= Date.parse(now)),
+      ),
+  );
+  return destinations.map(({ proof }) => proof?.backup);
+}
+
+const untilRefused = (name: string) =>
+  backups.untilDatabase(({ problems = [] }) =>
+    problems.some(
+      ({ code, subject, message }) =>
+        code === 'StorageCheckFailed' &&
+        subject === name &&
+        message.includes('same place as BackupStorage disk'),
+    ),
+  );
+
+beforeAll(async () => {
+  stack = await Stack.start({ executable: await installRelease('0.6.0'), env: await resticEnvironment() });
+  await applyPassword(stack);
+  mkdirSync(`${stack.dir}/disk`);
+  for (const name of ['link', 'new-link']) symlinkSync('disk', `${stack.dir}/${name}`);
+  for (const name of ['disk', 'offsite', 'link', 'new-link']) await stack.apply(storageIn(name));
+  db = await Database.create(stack, 'shop', {
+    ...ONE_MEMBER,
+    version: MONGODB_7,
+    maintenance: { interruption: 'Allowed' },
+    ...windowPolicy('disk', { copies: [OFFSITE] }),
+  });
+  backups = new Backups(db);
+  await untilProtected(2);
+  await insert(db, 'shop.orders', [1]);
+  time = await nextSecond();
+  await insert(db, 'shop.orders', [2]);
+  await setCopies(OFFSITE, { storage: 'link' });
+  proven = await untilProtected(3);
+  await stack.until(
+    async () => globSync(`${stack.dir}/offsite/*/*/database.json.age`).length > 0,
+    'the record',
+  );
+  pids = stack.mongods();
+  await terminate(stack.server.process);
+  cpSync(`${stack.dir}/offsite`, `${stack.dir}/released`, {
+    recursive: true,
+    filter: (file) => !file.endsWith('.tmp'),
+  });
+  stack.executable = BELAY;
+  stack.server = await stack.startServer('server');
+});
+afterAll(() => stack?.stop());
+
+test('with the old agent, the link is refused, and nothing is deleted through it', async () => {
+  await setCopies(OFFSITE, { storage: 'link', recoveryWindow: '10s' });
+  await untilRefused('link');
+  expect(await backups.finished(proven[2]!)).toMatchObject({ state: 'Succeeded' });
+});
+
+test('a new link gets no backup', async () => {
+  await setCopies(OFFSITE, { storage: 'new-link', recoveryWindow: '10s' });
+  await untilRefused('new-link');
+  expect(await stack.run('backup', 'list')).not.toContain('new-link');
+});
+
+test('without the links, both storages keep their proofs, and no member restarts', async () => {
+  await terminate(stack.agents.get('local'));
+  await stack.startAgent('local');
+  await setCopies(OFFSITE);
+  expect(await untilProtected(2)).toEqual(proven.slice(0, 2));
+  await backups.delete(proven[2]!);
+  await backups.condition('Configured');
+  expect(stack.mongods()).toEqual(pids);
+});
+
+test('the main storage restores a time from before the link', async () => {
+  await stack.run('restore', 'create', 'shop', '--time', time, '--storage', 'disk', '--yes');
+  expect(await contents(db)).toEqual({ 'shop.orders': [1] });
+});
+
+test('a new installation recovers the database and its user from the copy that 0.6.0 wrote', async () => {
+  const fresh = await startWithoutPbm();
+  onTestFinished(() => fresh.stop());
+  await fresh.apply(storageIn('released'));
+  await fresh.run('restore', 'recover', 'shop', '--storage', 'released', '--trial');
+  const orders = await new Database(fresh, 'shop', {}).withClient((client) =>
+    client.db('shop').collection('orders').distinct('_id'),
+  );
+  expect(orders).toEqual([1, 2]);
+});
