@@ -102,8 +102,8 @@ test('without the links, both storages keep their proofs, and no member restarts
   await terminate(stack.agents.get('local'));
   await stack.startAgent('local');
   await setCopies(OFFSITE);
-  expect(await untilProtected(2)).toEqual(proven.slice(0, 2));
   await backups.delete(proven[2]!);
+  expect(await untilProtected(2)).toEqual(proven.slice(0, 2));
   await backups.condition('Configured');
   expect(stack.mongods()).toEqual(pids);
 });

@@ -89,7 +89,14 @@ function installation({
         'Backup',
         storage,
         { mongodbResourceRef: { name: 'shop' } },
-        { storage, state: 'Succeeded', prefix: FOLDER, source: { hosts: ['a'] } },
+        {
+          storage,
+          state: 'Succeeded',
+          pbmName: `of-${storage}`,
+          snapshot: { id: `id-${storage}` },
+          prefix: FOLDER,
+          source: { hosts: ['a'] },
+        },
       ),
     ),
   ];
@@ -97,9 +104,11 @@ function installation({
   const get = ({ kind, name }: { kind: string; name: string }) =>
     all(kind).find(({ metadata }) => metadata.name === name);
   const informer = { all, get, onChange: () => {} } as unknown as Informer;
+  const sent: StorageCommand[] = [];
   const agents = {
     hosts: () => [{ connected: true, facts: { name: 'a', features: FEATURES } }],
     storage: async (_: string, command: StorageCommand) => {
+      if (command.kind !== 'marker') sent.push(command);
       const result = await runStorageCommand(command, 60_000);
       return (command.kind === 'marker' && faults.shift()) || result;
     },
@@ -112,6 +121,7 @@ function installation({
     deletionGuard(informer, new BackupIndex(informer)),
   );
   return {
+    sent,
     run: async (name: keyof typeof named, command: object) =>
       storages.run({ ...command, storage: await storages.resolveIn(named[name], FOLDER) } as StorageCommand, [
         'a',
@@ -192,3 +202,11 @@ test.for([PRUNE, { kind: 'purge' }])(
     expect(hasOplog()).toBe(false);
   },
 );
+
+test("a deletion through a name that the database has left protects the other name's snapshots", async () => {
+  link('main', 'copy');
+  const { run, sent } = installation({ destinations: ['main'] });
+  for (const backup of ['of-main', 'of-copy'])
+    await run('copy', { kind: 'deleteBackup', backup, resticIds: { own: [], needed: [] } });
+  expect(sent).toMatchObject([{ backup: 'of-copy', resticIds: { needed: ['id-main'] } }]);
+});

@@ -1,11 +1,18 @@
 /** Keeps a deletion through one BackupStorage from reaching the backups of another. It tests that just before each deletion. */
 import { asBelayError } from '../../../../../base/error.ts';
 import type { Informer } from '../../../../../engine/informer.ts';
+import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import { destinationStorages } from '../../../../../model/kinds/recoveryWindow.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
 import { wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
 import { BACKUP_FINALIZER } from '../../../core/names.ts';
-import { type BackupIndex, backupsAmong, databaseKeyOf, type StorageObject } from '../catalog/objects.ts';
+import {
+  type BackupIndex,
+  type BackupObject,
+  backupsAmong,
+  databaseKeyOf,
+  type StorageObject,
+} from '../catalog/objects.ts';
 import { comparisonOf, isSamePlace, markerAt, type Place, samePlaceText } from './samePlace.ts';
 import { storageHosts } from './storageHosts.ts';
 import { type CommandGuard, identityOf, type Storages } from './storages.ts';
@@ -14,6 +21,7 @@ const DELETIONS: readonly StorageCommand['kind'][] = ['pruneOplog', 'deleteBacku
 
 /** Another storage that has backups in the folder. */
 interface Neighbour extends Place {
+  readonly backups: readonly BackupObject[];
   /** Those of the backups' database, with its main storage first. */
   readonly destinations: readonly string[];
 }
@@ -36,21 +44,39 @@ function neighboursOf(
     );
     if (backups[0] === undefined) return [];
     const destinations = destinationStorages(informer.get(databaseKeyOf(backups[0]))?.spec);
-    return { object, destinations, hosts: storageHosts({ users, backups }) };
+    return { object, backups, destinations, hosts: storageHosts({ users, backups }) };
   });
 }
 
-/** What becomes of a deletion if the neighbour is the same place. A skipped one is left to the neighbour. */
-function ruleFor(
-  kind: StorageCommand['kind'],
+/** The files are left to the neighbour's own retention. */
+const SKIPPED: StorageResult = { ok: true, found: [] };
+
+const refusal = (name: string, cause: string): StorageResult => ({
+  ok: false,
+  code: 'StorageUnavailable',
+  message: `nothing is deleted on BackupStorage ${name}, because ${cause}`,
+});
+
+/** What becomes of a deletion if the neighbour is the same place. */
+function inSharedPlace(
+  command: StorageCommand,
   own: string,
-  { object, destinations }: Neighbour,
-): 'run' | 'skip' | 'refuse' {
-  if (kind === 'purge') return 'skip';
+  { object, backups, destinations }: Neighbour,
+): StorageCommand | StorageResult {
+  const other = object.metadata.name;
+  if (command.kind === 'purge') return SKIPPED;
   // Either of them may have the longer window.
-  if (destinations.includes(own) && destinations.includes(object.metadata.name)) return 'refuse';
-  // A backup is deleted by its name, and a storage that the database has left follows the main storage's window.
-  return kind === 'deleteBackup' || destinations[0] === own ? 'run' : 'skip';
+  if (destinations.includes(own) && destinations.includes(other)) return refusal(own, samePlaceText(other));
+  // A storage that the database has left follows the main storage's window.
+  if (command.kind !== 'deleteBackup') return destinations[0] === own ? command : SKIPPED;
+  if (backups.some(({ status }) => storedNameOf(status ?? {}) === command.backup)) return SKIPPED;
+  const { resticIds } = command;
+  const needed = backups
+    .flatMap(({ status }) => status?.snapshot ?? [])
+    .flatMap(({ id, parts }) => parts?.flatMap((part) => [part.id, part.oplogId]) ?? id);
+  return resticIds && needed.length > 0
+    ? { ...command, resticIds: { ...resticIds, needed: [...resticIds.needed, ...needed] } }
+    : command;
 }
 
 /** While the neighbour cannot be written, the last test and the marker files decide. Throws if they leave a doubt. */
@@ -77,24 +103,23 @@ async function isShared(storages: Storages, own: Place, other: Neighbour, folder
 
 export const deletionGuard =
   (informer: Informer, backupIndex: BackupIndex): CommandGuard =>
-  async (storages, kind, { folder, ...own }) => {
-    if (!DELETIONS.includes(kind)) return null;
+  async (storages, wanted, { folder, ...own }) => {
+    if (!DELETIONS.includes(wanted.kind)) return wanted;
     const { name } = own.object.metadata;
-    const refusal = (cause: string): StorageResult => ({
-      ok: false,
-      code: 'StorageUnavailable',
-      message: `nothing is deleted on BackupStorage ${name}, because ${cause}`,
-    });
+    let command = wanted;
     for (const neighbour of neighboursOf(informer, backupIndex, own.object, folder)) {
-      const [rule, other] = [ruleFor(kind, name, neighbour), neighbour.object.metadata.name];
+      const instead = inSharedPlace(command, name, neighbour);
       try {
-        if (rule !== 'run' && (await isShared(storages, own, neighbour, folder)))
-          return rule === 'skip' ? { ok: true, found: [] } : refusal(samePlaceText(other));
+        if (instead === command || !(await isShared(storages, own, neighbour, folder))) continue;
       } catch (failure) {
+        const other = neighbour.object.metadata.name;
         return refusal(
+          name,
           `it could not be told apart from BackupStorage ${other}: ${asBelayError(failure).message}`,
         );
       }
+      if ('ok' in instead) return instead;
+      command = instead;
     }
-    return null;
+    return command;
   };

@@ -146,12 +146,12 @@ interface Origin {
   readonly folder: string;
 }
 
-/** Returns the result of a command that must not run, or null. */
+/** Returns the command to run, or the result of one that must not run. */
 export type CommandGuard = (
   storages: Storages,
-  kind: StorageCommand['kind'],
+  command: StorageCommand,
   target: Origin & { readonly hosts: readonly string[] },
-) => Promise<StorageResult | null>;
+) => Promise<StorageCommand | StorageResult>;
 
 export class Storages {
   readonly #store: Pick<Store, 'get'>;
@@ -277,14 +277,15 @@ export class Storages {
 
   /** Runs a command on the first host that sees the storage's marker, and whose mount responds. `host` is absent if the control plane ran it. */
   async run(
-    command: StorageCommand,
+    wanted: StorageCommand,
     preferred: readonly string[],
     timeoutMillis: Millis = STORAGE_LIMIT,
   ): Promise<StorageResult & { readonly host?: string }> {
-    const { storage } = command;
+    const { storage } = wanted;
     const origin = this.#origins.get(storage);
-    const withheld = origin && (await this.#guard?.(this, command.kind, { ...origin, hosts: preferred }));
-    if (withheld) return withheld;
+    const command =
+      (origin && (await this.#guard?.(this, wanted, { ...origin, hosts: preferred }))) ?? wanted;
+    if ('ok' in command) return command;
     const hosts = await this.hostsFor(command, preferred);
     if (hosts.length === 0 && this.#local !== undefined && this.#reachable.has(storage))
       return this.#local.run(command, timeoutMillis);
