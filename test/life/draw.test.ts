@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest';
+import { validate } from '../../src/model/index.ts';
+import { documentOf } from '../support/backups.ts';
 import { drawConfiguration } from './configuration.ts';
 import { argumentsOf, coveringScripts, draw, EVENTS, parseSteps, stepText } from './draw.ts';
+import { shopSpec } from './scenario.ts';
 import { ALL_BUILDS } from './site/builds.ts';
 
 test('the printed events of a seed repeat its script', () => {
@@ -18,6 +21,13 @@ test('so do those of a replica set that Belay only backs up, which has an action
     expect(parseSteps(seed, events, { ownerMembers: script.shape.ownerMembers! })).toEqual(script);
     expect(script.steps.map(([first]) => first?.group)).toEqual(Array(4).fill('owner'));
   }
+});
+
+test('the specs of 1,000 seeds are valid', () => {
+  for (let seed = 20_270_000; seed < 20_271_000; seed++)
+    expect(validate(documentOf('MongoDB', 'shop', shopSpec(draw(seed, 4)))).problems, `seed ${seed}`).toEqual(
+      [],
+    );
 });
 
 const scripts = coveringScripts(4);

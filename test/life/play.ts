@@ -5,7 +5,7 @@ import { SECOND } from '../../src/base/units.ts';
 import { argumentsOf, type Script, type Step, stepText } from './draw.ts';
 import { type Change, type Event, isFault, NoEffect } from './event.ts';
 import { checkEitherAlone } from './judge/eitherAlone.ts';
-import { checkLatest, checkLiveData, checkPosition, checkTime } from './judge/exact.ts';
+import { checkContinuity, checkLatest, checkLiveData, checkPosition, checkTime } from './judge/exact.ts';
 import { checkHealth, followLimitRemedies } from './judge/healthy.ts';
 import { checkDeletion, checkOwnerInCharge } from './judge/ownerInCharge.ts';
 import { checkProtection, untilJudged } from './judge/protection.ts';
@@ -57,6 +57,7 @@ async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promis
   scenario.say('the events have ended');
   await Promise.all([untilRecovered(scenario, shop), untilRecovered(scenario, other)]);
   await checkLiveData(scenario);
+  await checkContinuity(scenario);
   await checkSafeRemedies(scenario);
   await checkOwnerInCharge(scenario);
   // Each comparison costs a clone, so an uneventful step gets only one.

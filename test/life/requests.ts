@@ -112,6 +112,7 @@ export async function replaceData(
   const { shop } = scenario;
   const { ledger } = shop;
   const sentBefore = ledger.writes.length;
+  const from = Date.now();
   await replace();
   await untilReady(scenario, shop);
   await untilClientWrites(scenario, shop);
@@ -126,6 +127,9 @@ export async function replaceData(
   const lastOld = ledger.acknowledged().findLast(({ id }) => id < firstId)!;
   endRange(scenario, lastOld.ackedAt);
   const restored = ledger.branch(found, firstId);
+  const { record } = shop.application.habits;
+  const floor = record.counterAt(ledger.writes[Math.max(...restored) - 1]?.sentAt ?? 0);
+  record.rewinds.push({ from: Math.min(from, lastOld.ackedAt), until: Date.now(), floor });
   compare(scenario, what, restored, expectations);
 }
 

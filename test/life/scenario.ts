@@ -62,6 +62,15 @@ function specOf(
   };
 }
 
+const optionsOf = ({ seed, shape }: Script): Fields => (shape.drawnOptions ? drawOptions(seed) : {});
+
+export function shopSpec(script: Script): Fields {
+  const spec: Fields = Object.assign(specOf(script.shape, 3), ...script.steps.flat().map(({ spec }) => spec));
+  if (script.shape.shards === 0) return withOptions(spec, optionsOf(script));
+  const { additionalMongodConfig = {}, ...cluster } = withOptions(spec, optionsOf(script));
+  return { ...cluster, shard: { additionalMongodConfig }, configSrv: { additionalMongodConfig } };
+}
+
 export class Scenario {
   readonly site: Site;
   readonly rng: Rng;
@@ -90,9 +99,10 @@ export class Scenario {
     site: Site,
     receiver: Receiver,
     owner: Owner | undefined,
-    { seed, shape, steps }: Script,
+    script: Script,
     { say }: ScenarioOptions,
   ) {
+    const { seed, shape } = script;
     this.site = site;
     this.owner = owner;
     this.shape = shape;
@@ -102,11 +112,8 @@ export class Scenario {
     this.say = (line) => say(`${new Date().toISOString().slice(11, 19)} ${line}`);
     this.alerts = new Alerts(receiver, this.say);
     const security = { tls: { mode: this.rng.pick(['requireTLS', 'disabled']) } };
-    const needed = steps.flat().map(({ spec }) => spec);
-    const spec: Fields = Object.assign({ ...specOf(shape, 3), security }, ...needed);
-    const options = shape.drawnOptions ? drawOptions(seed) : {};
-    this.say(`shop has ${describeOptions(options)}`);
-    this.shop = new Subject(site.stack, 'shop', withOptions(spec, options), owner);
+    this.say(`shop has ${describeOptions(optionsOf(script))}`);
+    this.shop = new Subject(site.stack, 'shop', { security, ...shopSpec(script) }, owner);
     this.other = new Subject(
       site.stack,
       'other',
@@ -224,7 +231,6 @@ export class Scenario {
     const shardCollection = { shardCollection: NAMESPACE, key: { _id: 'hashed' } };
     if (subject.spec['type'] === 'ShardedCluster')
       await this.asAdmin((client) => client.db('admin').command(shardCollection), 'clusterAdmin');
-    await subject.application.connect();
-    void subject.application.run(pause);
+    await subject.application.start(pause);
   }
 }

@@ -2,6 +2,7 @@
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import type { Scenario } from '../scenario.ts';
 import { readIds } from '../site/application.ts';
+import { STREAM_DELAY } from './continuity.ts';
 import type { Expectation } from './ledger.ts';
 import { TOLD_WITHIN } from './protection.ts';
 import { untilRecovered } from './recovery.ts';
@@ -139,4 +140,13 @@ export async function checkWhileAhead(scenario: Scenario): Promise<void> {
       if (!(error instanceof Refusal && /clock/.test(error.message))) throw error;
     },
   );
+}
+
+export async function checkContinuity(scenario: Scenario): Promise<void> {
+  for (const { name, ledger, application } of [scenario.shop, scenario.other]) {
+    const writes = ledger.acknowledged();
+    const problems = (): readonly string[] => application.habits.record.problems(writes);
+    if (!(await scenario.within(STREAM_DELAY, () => problems().length === 0)))
+      throw new Violation('Before or after', `in ${name}, ${problems().join('; ')}`);
+  }
 }

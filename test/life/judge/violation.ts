@@ -1,5 +1,6 @@
 export type PromiseName =
   | 'Exact'
+  | 'Before or after'
   | 'Protected or told'
   | 'Selective'
   | 'Contained'

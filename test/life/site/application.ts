@@ -3,9 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { Ledger, Write } from '../judge/ledger.ts';
+import { Habits } from './habits.ts';
 
 export const NAMESPACE = 'live.writes';
 const TRANSACTION_EVERY = 5;
+/** Another instance of the application starts this often. */
+const START_EVERY: Millis = 10 * SECOND;
 const MAJORITY = { writeConcern: { w: 'majority' } } as const;
 
 const collectionOf = (client: MongoClient, name = 'writes', database = 'live') =>
@@ -21,12 +24,13 @@ export async function readIds(
 
 export class Application {
   lastError = '';
+  readonly habits = new Habits(() => this.#client!.db('live'));
   readonly #open: () => Promise<MongoClient>;
   readonly #ledger: Ledger;
   #client: MongoClient | undefined;
   #stopped = false;
   #isPaused = false;
-  #sending: Promise<void> = Promise.resolve();
+  readonly #sending = new Set<Promise<void>>();
 
   constructor(open: () => Promise<MongoClient>, ledger: Ledger) {
     this.#open = open;
@@ -40,27 +44,45 @@ export class Application {
     await previous?.close();
   }
 
-  async run(pause: Millis): Promise<void> {
-    while (!this.#stopped) {
-      while (this.#isPaused) await sleep(pause);
-      const isTransaction = this.#ledger.writes.length % TRANSACTION_EVERY === TRANSACTION_EVERY - 1;
-      const write = this.#ledger.send(isTransaction, Date.now());
-      try {
-        this.#sending = this.#send(this.#client!, write);
-        await this.#sending;
-      } catch (error) {
+  async #repeat(pause: Millis, action: () => Promise<void>): Promise<void> {
+    for (; !this.#stopped; await sleep(pause)) {
+      if (this.#isPaused) continue;
+      const sending = action().catch((error: unknown) => {
         this.lastError = String(error);
-        await sleep(SECOND / 2);
-      }
-      await sleep(pause);
+        return sleep(SECOND / 2);
+      });
+      this.#sending.add(sending);
+      await sending;
+      this.#sending.delete(sending);
     }
   }
 
-  /** Ends the current write, and sends no other during `work`. */
+  #insert(): Promise<void> {
+    const isTransaction = this.#ledger.writes.length % TRANSACTION_EVERY === TRANSACTION_EVERY - 1;
+    return this.#send(this.#client!, this.#ledger.send(isTransaction, Date.now()));
+  }
+
+  /** Returns after the first writes, and keeps running. */
+  async start(pause: Millis, transactionMillis: Millis = 3 * SECOND): Promise<void> {
+    const { habits } = this;
+    await this.connect();
+    await habits.createIndex();
+    await habits.follow(() => false);
+    await this.#insert();
+    await habits.issueNumber();
+    void this.#repeat(pause, () => this.#insert());
+    void this.#repeat(pause, () => habits.issueNumber());
+    void this.#repeat(pause / 2, () => habits.read());
+    void this.#repeat(pause, () => habits.transfer(transactionMillis));
+    void this.#repeat(pause, () => habits.follow(() => !this.#stopped && !this.#isPaused));
+    void this.#repeat(START_EVERY, () => habits.createIndex());
+  }
+
+  /** Ends the current requests, and sends no other during `work`. */
   async whilePaused(work: () => Promise<void>): Promise<void> {
     this.#isPaused = true;
     try {
-      await this.#sending.catch(() => {});
+      await Promise.all(this.#sending);
       await work();
     } finally {
       this.#isPaused = false;

@@ -20,8 +20,7 @@ export default {
     const ledger = new Ledger();
     const application = new Application(() => source.connect(WRITER), ledger);
     try {
-      await application.connect();
-      void application.run(SECOND / 5);
+      await application.start(SECOND / 5);
       const writes = (await source.connect(WRITER)).db('live').collection<{ _id: number }>('writes');
       await Migration.run(scenario, [source.uri(), source.caPem], async (migration) => {
         let startSecondary = await source.kill('secondary');
