@@ -15,9 +15,10 @@ import { MEGABYTES, MONGOD, note } from './snapshot.part.ts';
 export const name = 'tenant-swap';
 
 const COLLECTIONS = 20;
-/** Each undo swaps the same collections again, without copying them. */
+/** Each undo swaps the same collections again, without a download. */
 const UNDOS = 5;
 const WRITE_INTERVAL: Millis = 20;
+const TRANSACTION: Millis = 45 * SECOND;
 const MEASUREMENTS = 500_000;
 
 /** The longest time between two acknowledged writes to a collection during `work`. */
@@ -56,8 +57,27 @@ async function fillSeries(db: Db): Promise<void> {
   }
 }
 
+/** Keeps a transaction open on the collection from the moment at which `work` begins its last copy. */
+async function withTransaction(collection: Collection, work: () => Promise<unknown>): Promise<void> {
+  const { db } = collection;
+  const lastCopies = async (): Promise<readonly string[]> =>
+    (await db.listCollections({ name: new RegExp(`^belay\\..*\\.${COLLECTIONS - 1}$`) }).toArray()).map(
+      ({ name }) => name,
+    );
+  const earlier = await lastCopies();
+  const hold = db.client.withSession(async (session) => {
+    while ((await lastCopies()).every((name) => earlier.includes(name))) await sleep(WRITE_INTERVAL);
+    session.startTransaction();
+    await collection.insertOne({}, { session });
+    await sleep(TRANSACTION);
+  });
+  await Promise.all([work(), hold]);
+}
+
 interface Cost {
   readonly pauses: readonly Millis[];
+  readonly otherTenant: readonly Millis[];
+  readonly otherTenantWithTransaction: Millis;
   readonly seriesMillis: Millis;
   readonly seriesMiB: number;
 }
@@ -72,18 +92,29 @@ async function measure(stack: Stack, label: string, megabytes: number): Promise<
     await database.apply(windowPolicy('disk', { proof: { enabled: false } }));
     const backup = await nextBackup(database);
     note(await restore(database, `${label}-0`, { backup, namespaces: ['tenant.*'], replace: true }));
-    const pauses: Millis[] = [];
-    for (const round of range(UNDOS)) {
-      const undo = (): Promise<string> =>
-        restore(database, `${label}-${round + 1}`, { undo: `${label}-${round}` });
-      pauses.push(await longestPause(collections, undo));
-    }
+    const [pauses, otherTenant] = [[] as Millis[], [] as Millis[]];
+    const other = [client.db('other').collection('c')];
+    const undo = (round: number) => (): Promise<string> =>
+      restore(database, `${label}-${round + 1}`, { undo: `${label}-${round}` });
+    for (const round of range(UNDOS))
+      otherTenant.push(
+        await longestPause(other, async () => pauses.push(await longestPause(collections, undo(round)))),
+      );
+    const otherTenantWithTransaction = await longestPause(other, () =>
+      withTransaction(collections[COLLECTIONS / 2]!, undo(UNDOS)),
+    );
     note(`${megabytes} MiB: ${pauses.join(', ')} ms`);
     await restore(database, `${label}-series`, { backup, namespaces: ['sensors.*'], replace: true });
     const { size } = await client.db('sensors').command({ collStats: 'series' });
     const started = performance.now();
     await restore(database, `${label}-series-undo`, { undo: `${label}-series` });
-    return { pauses, seriesMillis: performance.now() - started, seriesMiB: size / MIB };
+    return {
+      pauses,
+      otherTenant,
+      otherTenantWithTransaction,
+      seriesMillis: performance.now() - started,
+      seriesMiB: size / MIB,
+    };
   }, 'databaseAdmin');
 }
 
@@ -101,7 +132,14 @@ export async function* run(): AsyncGenerator<BenchResult> {
       median(small.pauses),
       {
         ratioAtMost: 1.3,
-        detail: { large: large.pauses, small: small.pauses, series, load: load() },
+        detail: {
+          large: large.pauses,
+          small: small.pauses,
+          otherTenant: large.otherTenant,
+          otherTenantWithTransaction: large.otherTenantWithTransaction,
+          series,
+          load: load(),
+        },
       },
     );
   } finally {

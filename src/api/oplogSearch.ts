@@ -27,6 +27,15 @@ export type WriteRun = z.output<typeof run>;
 /** A run, or a write outside the runs. */
 export type WriteRow = WriteItem & Partial<WriteRun>;
 
+const swap = object({
+  restore: text.describe('The name of the Restore.'),
+  namespaces: list(text),
+  time,
+  position,
+  endPosition: text.describe('A restore to this oplog position has all of its effects.'),
+});
+export type SwapRow = z.output<typeof swap>;
+
 const report = named('DestructiveWrites', {
   since: timestamp,
   until: timestamp,
@@ -40,6 +49,9 @@ const report = named('DestructiveWrites', {
     .describe(
       'Similar writes to several collections. A run has the fields of its first write, and the count of all.',
     ),
+  swaps: list(swap)
+    .exactOptional()
+    .describe('The Restores that replaced collections. Their writes are not among the items.'),
   omitted: integer.describe('At least this many more are recurring, or beyond the limit.'),
   recurring: integer.exactOptional().describe('How many of those are recurring.'),
   cut: object({ rows: integer, earliest: timestamp })

@@ -22,6 +22,12 @@ export function addDocument(checksum: Checksum, document: Uint8Array): void {
   checksum.sum = (checksum.sum + crc32(document)) % 2 ** 48;
 }
 
+export function removeDocument(checksum: Checksum, document: Uint8Array): void {
+  checksum.documents--;
+  checksum.bytes -= document.length;
+  checksum.sum = (checksum.sum + 2 ** 48 - crc32(document)) % 2 ** 48;
+}
+
 /** `query` has further fields of `find`. */
 export async function readChecksum(
   { db, name, access }: Stored & { readonly db: Db },

@@ -1,5 +1,5 @@
 /** What copying collections into a running replica set takes from its disks and oplogs. A plan and its job use the same estimates. */
-import type { z } from 'zod';
+import { z } from 'zod';
 import { splitHostPort } from '../base/address.ts';
 import { type Bytes, formatBytes, formatList, GIB, MIB } from '../base/units.ts';
 import { flag, list, number, object, text } from './schema.ts';
@@ -150,3 +150,7 @@ export function oplogOverwrite({ name, members, unpaced }: ReplicaSetSpace, size
 /** The size in MB at which the oplog keeps its present entries beside those of the copy. */
 export const sufficientOplogMB = ({ members }: ReplicaSetSpace, size: CopySize): number =>
   Math.ceil((Math.max(...members.map(({ oplog }) => oplog.maxBytes)) + oplogBytesOf(size)) / MIB);
+
+/** Something in a current collection that its replacement can affect. */
+export const swapRisk = object({ kind: z.enum(['timeSeries', 'ttl', 'constraint']), subject: text });
+export type SwapRisk = z.output<typeof swapRisk>;

@@ -73,6 +73,8 @@ const LIMITATIONS = {
   cutoverChecks: "wait for a source's clients, or ignore the writes to some of its collections",
   severalCollections: ['restore several collections at once', 'name one collection and its new name'],
   replaceCollections: ['replace collections', 'restore them under new names with restoreAs (--as)'],
+  /** Includes the journal in `admin`, and the plan's list of risks. */
+  atomicSwaps: 'replace a collection without freeing its name',
   /** Includes recording the TTLs that a copy lacks, and naming the missing users. */
   restoreOmissions: 'set the TTLs of restored collections, or bring their users back',
   partialSnapshots: 'measure or select the files of collections',

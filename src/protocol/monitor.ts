@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
 import { type CollationUse, collationUseSchema } from '../model/mongodb/collation.ts';
-import { copySpace } from './copySpace.ts';
+import { copySpace, swapRisk } from './copySpace.ts';
 import { collectionFiles, collectionSpace, diskUsage } from './diskUsage.ts';
 import { login } from './login.ts';
 import { currentOp } from './queries.ts';
@@ -60,6 +60,7 @@ export const monitorQuery = union('kind', {
   diskUsage: { serviceId: text },
   /** Each namespace is `db.collection` or `db.*`. */
   collectionFiles: { serviceId: text, namespaces: list(text) },
+  swapRisks: { serviceId: text, namespaces: list(text) },
   copySpace: { serviceId: text, namespaces: list(text) },
   /** `namespaces` is as in the command `compact`. */
   collectionSpace: { serviceId: text, namespaces: list(text) },
@@ -162,6 +163,7 @@ const resultSchemas = {
   diskUsage: z.object({ usage: diskUsage.nullable() }),
   collectionFiles,
   copySpace,
+  swapRisks: list(swapRisk),
   collectionSpace: list(collectionSpace),
   log: logPage,
   logRange: logPage,

@@ -106,6 +106,10 @@ const userRules = object({
 });
 export type UserRules = z.output<typeof userRules>;
 
+/** Oplog positions. A restore to `from` has nothing of a swap, and one to `until` has all of it. */
+const swapPeriod = object({ from: text, until: text });
+export type SwapPeriod = z.output<typeof swapPeriod>;
+
 const collectionFields = {
   ...jobFields,
   /** The name of the Restore, under which its omissions are recorded. */
@@ -115,6 +119,8 @@ const collectionFields = {
   cluster: object({ shards: list(recoverySource), router: routerAccess }).exactOptional(),
   /** The copies take the place of the selected collections, which stay under other names. `to` is then `*.*`. */
   replace: object({ keepsExpiry: flag }).exactOptional(),
+  /** The replaced collections need not be kept. */
+  discards: flag.exactOptional(),
 };
 
 const recoveryJob = union('kind', {
@@ -150,6 +156,8 @@ const recoveryJob = union('kind', {
   replaced: {
     action: z.enum(['undo', 'drop']),
     by: text,
+    skipChecks: flag.exactOptional(),
+    discards: flag.exactOptional(),
     restore: text.exactOptional(),
     from: list(text),
     cluster: object({ router: routerAccess }).exactOptional(),
@@ -267,6 +275,7 @@ export const recoveryReport = object({
   rehearsal: (rehearsalResult as z.ZodType<RehearsalResult>).exactOptional(),
   proof: (proofVerdictSchema as z.ZodType<ProofVerdict>).exactOptional(),
   /** Of a collection restore. Absent if there are none. */
+  swap: swapPeriod.exactOptional(),
   omissions: (omissionsSchema as z.ZodType<Omissions>).exactOptional(),
 });
 export type RecoveryReport = z.output<typeof recoveryReport>;

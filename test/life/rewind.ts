@@ -39,7 +39,7 @@ async function besideNeighbour(
   scenario.say(`another tenant has kept its ${acknowledged.length} writes`);
 }
 
-/** An open transaction keeps the swap from setting a later collection aside. Returns false if the restore ended first. */
+/** An open transaction holds the swap up. Returns false if the restore ended first. */
 async function interruptSwap(
   scenario: Scenario,
   client: MongoClient,
@@ -48,7 +48,9 @@ async function interruptSwap(
 ): Promise<boolean> {
   const later = await client.db('live').createCollection(scenario.newName('later'));
   const isSwapping = async (): Promise<boolean> =>
-    (await scenario.site.belay('restore', 'list', 'shop', '-o', 'json')).includes('swapCollections');
+    /swapCollections|waiting for transaction/.test(
+      await scenario.site.belay('restore', 'list', 'shop', '-o', 'json'),
+    );
   while (!hasEnded()) {
     const session = client.startSession();
     try {

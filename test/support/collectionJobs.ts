@@ -43,6 +43,8 @@ export class Job {
   record: CopyRecord;
   /** Runs once when the copies are complete. The servers are the backup until then, and the live database afterwards. */
   afterCopy?: () => Promise<unknown>;
+  /** A test may put the code of a release here, with that release's driver. */
+  code = { restoreCollections, MongoClient };
   readonly #job: CollectionJob;
 
   /** `to` is the new name, or else further fields of the job. */
@@ -84,7 +86,13 @@ export class Job {
         abort.signal.throwIfAborted();
       },
     } as RecoveryContext;
-    const own = await servers.connect(ROOT);
+    // Like the agent's client, it repeats nothing.
+    const own = await new this.code.MongoClient(servers.uri(ROOT), {
+      ca: servers.caPem,
+      maxPoolSize: 2,
+      retryReads: false,
+      retryWrites: false,
+    }).connect();
     // Each command of the job takes a connection from the pool.
     for (const { pool } of (own as never as Document)['topology'].s.servers.values()) {
       const checkOut = pool.checkOut.bind(pool);
@@ -104,7 +112,7 @@ export class Job {
       if (--remaining === 0) await this.afterCopy?.();
       return result;
     };
-    return restoreCollections(context, this.#job, target, recover).finally(() => own.close());
+    return this.code.restoreCollections(context, this.#job, target, recover).finally(() => own.close());
   }
 
   /** Repeats the agent's command like an operation. */
@@ -168,8 +176,8 @@ export async function fillShardedTenant(name: string): Promise<void> {
   await admin({ moveRange: `${name}.system.buckets.spread`, min, toShard: 's0' });
 }
 
-export async function startServers(topology?: 'sharded'): Promise<void> {
-  servers = await Source.start({ version: MONGODB, ...(topology && { topology }) });
+export async function startServers(topology?: 'sharded', members = 1): Promise<void> {
+  servers = await Source.start({ version: MONGODB, members, ...(topology && { topology }) });
   client = await servers.connect();
   if (topology === undefined) return;
   const auth = { username: '__system', password: readFileSync(`${servers.dir}/keyfile`, 'utf8') };

@@ -13,6 +13,7 @@ import type {
   RecoverySource,
   RecoveryStage,
   SnapshotDownload,
+  SwapPeriod,
 } from '../../protocol/recovery.ts';
 import { UNKNOWN, UNRELATED } from '../../protocol/restoreCause.ts';
 
@@ -51,6 +52,7 @@ export interface RecoveryContext {
   readonly downloaded?: (addition: Partial<SnapshotDownload>) => void;
   /** Reports what a collection restore has left out. */
   readonly omitted?: (omissions: Omissions) => void;
+  readonly swapped?: (period: SwapPeriod) => void;
   /** With it, a collection restore watches the members' disks and replication. */
   readonly members?: MemberAccess;
 }

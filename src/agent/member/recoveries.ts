@@ -357,6 +357,9 @@ export class Recoveries {
         const warnings = [...new Set([...(entry.report.warnings ?? []), message])].slice(0, MAX_WARNINGS);
         entry.report = { ...entry.report, warnings };
       },
+      swapped: (swap) => {
+        entry.report = { ...entry.report, swap };
+      },
       omitted: (omissions) => {
         if (Object.values(omissions.totals).some((total) => total > 0))
           entry.report = { ...entry.report, omissions };

@@ -13,7 +13,7 @@ import type { Outline } from '../../collections/oplog/outline.ts';
 import { RawDocument } from '../../collections/rawDocument.ts';
 import { skewedWallOf } from '../archive/clockSkew.ts';
 import { DDL_COORDINATORS } from '../oplog/breaks.ts';
-import { type CoordinatorWrite, coordinatorWriteOf, renameKind } from './drops.ts';
+import { type CoordinatorWrite, coordinatorWriteOf, isRestoreCopy, renameKind } from './drops.ts';
 import { type Finding, finding } from './findings.ts';
 
 /** The deletes or updates of one collection in one second. Writes with the same `key` have one usual rate. */
@@ -152,7 +152,10 @@ export class Digest {
     let target = this.#targets.get(namespace);
     if (target === undefined) {
       const [db, collection] = splitNamespace(namespace);
-      const [isApplication, isSystem] = [isApplicationDatabase(db), collection.startsWith('system.')];
+      const [isApplication, isSystem] = [
+        isApplicationDatabase(db),
+        collection.startsWith('system.') || isRestoreCopy(namespace),
+      ];
       target = { db, collection, isApplication, isSystem, hasBuckets: isBuckets(collection), writes: [] };
       this.#targets.set(namespace, target);
     }
@@ -171,7 +174,7 @@ export class Digest {
     const [body, records] = [entry.document('o'), entry.document('o2').rawField('numRecords')];
     const count = records === undefined ? 0 : Number(RawDocument.decode(records));
     if (command === 'drop') return { ...this.#finding(command, `${db}.${collection}`, ts), count };
-    return body.uuid('dropTarget') === ''
+    return body.uuid('dropTarget') === '' || isRestoreCopy(body.text(command))
       ? null
       : { ...this.#finding(renameKind(body.text(command)), body.text('to'), ts), count };
   }

@@ -11,6 +11,10 @@ const NEXT_DROP_SECONDS = 5;
 const INTERNAL =
   /^[^.]+\.(system\.|belay\.(restoring|replaced)\.|tmp\.(agg_out|mr)\.|tmp\w{5}\.(renameCollection|convertToCapped))/;
 
+/** A restore's own copy or replaced collection. Its rename is part of a swap, and no mistake. */
+export const isRestoreCopy = (namespace: string): boolean =>
+  /^[^.]+\.belay\.(restoring|restored|replaced)\./.test(namespace);
+
 export const renameKind = (from: string): Finding['kind'] =>
   from.includes('.tmp.agg_out.') ? '$out' : 'rename';
 const isVisible = ({ namespace }: Finding): boolean => !INTERNAL.test(namespace);
@@ -28,7 +32,7 @@ export function coordinatorWriteOf(entry: RawDocument): CoordinatorWrite {
 /** A DDL command of a sharded cluster. Restored data that has its document would finish the command. */
 interface Coordinator {
   readonly found: Finding;
-  /** `movePrimary` drops collections that another shard has by then. */
+  /** `movePrimary` drops collections that another shard has by then, and a swap those that it has copied. */
   readonly moves: boolean;
   hasDropped?: true;
 }
@@ -79,7 +83,7 @@ export class Drops {
       publicNamespace(to || namespace),
       op === 'i' ? ts : 0n,
     );
-    this.#coordinators.set(key, { found, moves: type === 'movePrimary' });
+    this.#coordinators.set(key, { found, moves: type === 'movePrimary' || isRestoreCopy(namespace) });
   }
 
   /** All shards but one mark their part of a drop as `fromMigrate`. */

@@ -21,6 +21,8 @@ export interface EventSource {
   readonly isRouter: boolean;
   /** From MongoDB 6.0, a stream can report the changes of the catalog. */
   readonly isExpanded: boolean;
+  /** Selects other events or fields than a migration needs. */
+  readonly query?: { readonly pipeline: Document[]; readonly options: Document };
 }
 
 export interface ChangeEvent {
@@ -68,7 +70,7 @@ function timestampIn(token: unknown): bigint {
 
 /** The events from `first` to `last`, both included, in order. */
 export async function* eventsBetween(
-  { client, isRouter, isExpanded }: EventSource,
+  { client, isRouter, isExpanded, query }: EventSource,
   first: bigint,
   last: bigint,
   batchSize = 2_000,
@@ -81,8 +83,9 @@ export async function* eventsBetween(
     // Otherwise the stream omits the writes to viewless time series. The driver sends it only to releases that know it.
     rawData: true,
     ...(isExpanded && { showExpandedEvents: true, showSystemEvents: true }),
+    ...query?.options,
   };
-  const stream = client.watch<Document, ChangeEvent>([{ $project: PROJECTION }], options);
+  const stream = client.watch<Document, ChangeEvent>(query?.pipeline ?? [{ $project: PROJECTION }], options);
   // Another shard can still have an event with the timestamp that a router has reached.
   const end = isRouter ? last + 1n : last;
   let [reached, advancedAt] = [0n, performance.now()];

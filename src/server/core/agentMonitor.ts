@@ -17,6 +17,7 @@ const NEEDS: Readonly<Record<MonitorQuery['kind'], Feature>> = {
   sizes: 'metricDetails',
   diskUsage: 'history',
   collectionFiles: 'partialSnapshots',
+  swapRisks: 'atomicSwaps',
   copySpace: 'copyGuard',
   collectionSpace: 'compaction',
   log: 'monitor',

@@ -22,6 +22,7 @@ import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog/r
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
 import { collectionRequest } from '../../mongodb/plan/protection/collectionRestore/replaced.ts';
 import { SWAPPING } from '../../mongodb/plan/protection/collectionRestore/status.ts';
+import { swapProblems } from '../../mongodb/plan/protection/collectionRestore/swaps.ts';
 import { acceptRestore } from '../../mongodb/plan/protection/restore/accept.ts';
 import { restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
 import { encryptionProblems } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
@@ -33,7 +34,7 @@ import { keptFor, withRestore } from '../../mongodb/plan/protection/restore/stat
 import type { RestoreProblem, RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
 import { undoRefusal } from '../../mongodb/plan/protection/restore/undoRefusal.ts';
 import type { ApiDeps } from '../deps.ts';
-import { desiredOfNew, sceneOf } from './scene.ts';
+import { desiredOfNew, sceneOf, swapsOf } from './scene.ts';
 
 type Spec = Restore['spec'];
 
@@ -87,7 +88,7 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   const accepted = collections === null ? acceptRestore(scene, request) : undefined;
   const found = collections === null ? [] : collectionProblems(scene, collections);
   const refusals = accepted?.ok === false ? accepted.error : found;
-  const problems = refusals.length === 0 ? await passwordProblems(deps, request) : refusals;
+  const problems = refusals.length === 0 ? await sourceProblems(deps, request) : refusals;
   return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
 }
 
@@ -119,7 +120,7 @@ async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): 
   const storage = backup && (await deps.store.get(storageKeyOf(backup)));
   return [
     ...restoreProblems(request, desired, initialState(desired)),
-    ...(await passwordProblems(deps, request)),
+    ...(await sourceProblems(deps, request)),
     ...(backup && storage ? encryptionProblems(storage, backup.status ?? {}, spec) : []),
   ].map(({ field, message }) => ({ path: `spec.dataSource.${field}`, message }));
 }
@@ -130,6 +131,17 @@ async function needsPods({ store }: ApiDeps, key: ObjectKey<'Backup'>): Promise<
   const hosts = backup?.status?.source?.hosts ?? [];
   if (!hosts.some((host) => isDedicatedHost(host) && host.endsWith('.kubernetes'))) return false;
   return (await listAll(store, 'Host')).every(({ metadata }) => isDedicatedHost(metadata.name));
+}
+
+async function sourceProblems(deps: ApiDeps, request: RestoreRequest): Promise<readonly RestoreProblem[]> {
+  const { source } = request;
+  if (source === null || 'unavailable' in source) return [];
+  const origin = await deps.store.get({
+    kind: 'MongoDB',
+    namespace: source.namespace,
+    name: source.database,
+  });
+  return [...swapProblems(await swapsOf(deps, origin), request), ...(await passwordProblems(deps, request))];
 }
 
 export async function passwordProblems(

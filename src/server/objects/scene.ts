@@ -28,3 +28,10 @@ export async function sceneOf(deps: ApiDeps, cluster: StoredObject<'MongoDB'>): 
 /** For a spec that is not stored yet. */
 export const desiredOfNew = (spec: MongoDBSpec, { namespace = '', name = '' } = {}): Desired =>
   desiredFrom({ metadata: { namespace, name, uid: 'new', generation: 1, deletionTimestamp: null }, spec });
+
+/** Empty for a database that no longer exists. */
+export const swapsOf = async (
+  deps: Pick<ApiDeps, 'store'>,
+  cluster: StoredObject<'MongoDB'> | null,
+): Promise<NonNullable<State['swaps']>> =>
+  (cluster && (await stateOf(deps, desiredFrom(cluster))).swaps) ?? [];

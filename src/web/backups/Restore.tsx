@@ -382,6 +382,12 @@ function WhereCollections({ database, form, set }: StepProps): ReactNode {
             checked={form.pausesExpiry}
             onChange={({ target }) => set({ pausesExpiry: target.checked })}
           />
+          <Checkbox
+            label="Bring back missing users and roles"
+            description="Those of each whole database return with their old passwords. An undo does not drop them."
+            checked={form.restoresUsers ?? false}
+            onChange={({ target }) => set({ restoresUsers: target.checked })}
+          />
         </>
       ) : (
         <TextInput
@@ -472,7 +478,7 @@ function Finish({ database, form, source }: DatabaseProps & { form: Form; source
     const whole = { ...from, ...(form.pausesExpiry && { pauseExpiry: true }) };
     const inPlace = { ...whole, previousData: form.keepsData ? 'Keep' : 'Discard' };
     if (what !== 'database' && form.replaces) {
-      const spec = { ...inPlace, namespaces, replace: true };
+      const spec = { ...inPlace, namespaces, replace: true, ...(form.restoresUsers && { users: 'Include' }) };
       setJob({ title: `Replace ${formatList(namespaces)} in ${namespace}/${name}`, kind: 'Restore', spec });
     } else if (what !== 'database') {
       const spec = { ...from, namespaces, restoreAs: restoredName(form) };

@@ -30,6 +30,7 @@ export interface Form {
   readonly restoreAs: string;
   readonly keepsData: boolean;
   readonly pausesExpiry: boolean;
+  readonly restoresUsers?: boolean;
 }
 
 export interface Period {

@@ -2,9 +2,12 @@
 // @module-tag sharding
 /** The agent's replacement of collections and its undo, on plain servers. `BELAY_TEST_VERSION` chooses the release. */
 import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Db, type Document, MaxKey } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { recoveryKey } from '../../../src/agent/jobs/store.ts';
+import { makeRng } from '../../../src/base/rng.ts';
+import { ignoreRefusal } from '../../../src/driver/command.ts';
 import { recordData } from '../../../src/selftest/state.ts';
 import {
   admin,
@@ -19,6 +22,7 @@ import {
   stopServers,
   visibleNames,
 } from '../../support/collectionJobs.ts';
+import { releasedModule } from '../../support/release.ts';
 import { range } from '../../support/restores.ts';
 
 const TTL = { expireAfterSeconds: 1.5e9 };
@@ -28,8 +32,8 @@ const isOwn = (name: string): boolean => name.includes('belay.');
 
 /** Jobs with the same id are attempts of different members. */
 const replacement = (id: string, from = ['tenant.*']): Job => new Job(from, REPLACE, recoveryKey(id));
-const undo = (id: string, by: string, action = 'undo'): Job =>
-  new Job(['tenant.*'], { kind: 'replaced', action, by }, recoveryKey(id));
+const undo = (id: string, by: string, action = 'undo', fields = {}): Job =>
+  new Job(['tenant.*'], { kind: 'replaced', action, by, ...fields }, recoveryKey(id));
 
 let tenant: Db;
 
@@ -38,11 +42,20 @@ async function tenantState(): Promise<Document> {
   return Object.fromEntries(entries.filter(([key]) => !isOwn(key)));
 }
 
+function beforeCommands(action: (sent: Document) => Promise<unknown>, { prototype } = Db): void {
+  const { command } = prototype;
+  vi.spyOn(prototype, 'command').mockImplementation(async function (this: Db, sent, options) {
+    await action(sent);
+    return command.call(this, sent, options);
+  });
+}
+
 /** Changes every kind of thing that a replacement brings back. */
 async function damage(): Promise<void> {
   await tenant.collection('a').updateMany({}, { $set: { name: 'wrong' } });
   await tenant.collection('a').dropIndex('at_1');
   await tenant.command({ collMod: 'b', validator: { never: { $exists: false } } });
+  await tenant.collection('b').createIndex({ name: 1, _id: 1 }, { name: 'later', unique: true });
   await tenant.collection('series').insertMany(measurements(3));
   await tenant.command({ collMod: 'series', expireAfterSeconds: 'off' });
   await tenant.command({ collMod: 'coarse', timeseries: { granularity: 'hours' } });
@@ -84,6 +97,7 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
   afterEach(async () => {
     vi.restoreAllMocks();
     await tenant.dropDatabase();
+    await client.db('admin').collection('belaySwaps').deleteMany({});
   });
 
   async function fill(): Promise<void> {
@@ -123,7 +137,10 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     expect(await job.run()).toMatch(
       /^restored \d collections with \d+ documents and 1 view of tenant.\* in place$/,
     );
-    expect(job.warnings).toEqual(['set aside tenant.later and tenant.laterSeries, which did not exist then']);
+    expect(job.warnings).toEqual([
+      'tenant.b lacks the unique index later and the validator of the replaced collection',
+      'set aside tenant.later and tenant.laterSeries, which did not exist then',
+    ]);
     expect([await tenantState(), await zones()]).toEqual([before, zonesBefore]);
 
     // Another member that gets the job reports the result, and replaces nothing.
@@ -187,29 +204,181 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
       acknowledged.push(...(await writeToEach()));
     isSwapping = false;
     expect([...seen]).toEqual(
-      expect.arrayContaining(['renameCollectiontenant.a', 'collModa', 'deletesystem.buckets.series']),
+      expect.arrayContaining([expect.stringContaining('renameCollection'), 'deletesystem.buckets.series']),
     );
     for (const name of ['a', 'b']) expect(await tenant.collection(name).countDocuments({ name })).toBe(20);
     expect(await tenant.collection('series').countDocuments({ n: { $gte: 0 } })).toBe(40);
     await expectNoLostWrite(acknowledged, 'stopped');
   });
 
+  test('an undo returns every kind of write up to the rename, byte for byte', async () => {
+    await fill();
+    const [keyed, capped] = [
+      tenant.collection('keyed'),
+      await tenant.createCollection('log', { capped: true, size: 9_000, max: 5 }),
+    ];
+    if (topology) {
+      await admin({ shardCollection: 'tenant.keyed', key: { k: 1 } });
+      await admin({ moveRange: 'tenant.keyed', min: { k: 50 }, toShard: 's0' });
+    }
+    const fresh = { pad: 'x'.repeat(999), list: [1, { x: [2] }, 3], o: { 1: 1, b: { c: 1 } } };
+    await keyed.insertMany(range(150).map((k) => ({ _id: k as never, k, ...fresh })));
+    const rng = makeRng(1);
+    const updateOf = (path: string): Document =>
+      rng.pick<Document>([
+        { $set: { [path]: rng.pick([1.5, 'text', [1, 2], { z: 1, 0: 2 }]) } },
+        { $unset: { [path]: 1 } },
+        { $push: { [path]: { x: 1 } } },
+        { $rename: { [path]: 'moved' } },
+        { $set: { k: rng.below(100) } },
+        [{ $set: { list: { $slice: ['$list', 2] } } }],
+        [
+          {
+            $replaceWith: {
+              $setField: { field: { $literal: rng.pick([path, '$odd']) }, input: '$$ROOT', value: 1 },
+            },
+          },
+        ],
+      ]);
+    const change = async (): Promise<void> => {
+      for (const _ of range(topology ? 15 : 100)) {
+        const _id = rng.pick([0, 1, 2, 100, 149, 200]) as never;
+        const found = await keyed.findOne({ _id });
+        const update = updateOf(rng.pick(['list', 'list.1.x', 'list.6', 'o', 'o.1', 'o.0', 'o.b.c', 'new']));
+        if (found === null) await keyed.insertOne({ _id, k: rng.below(100), ...fresh });
+        else if (rng.chance(0.05)) await keyed.deleteOne({ _id });
+        else await keyed.updateOne({ _id, k: found['k'] }, update).catch(ignoreRefusal);
+      }
+      await capped.insertMany(range(3).map(() => ({ _id: rng.next() as never })));
+    };
+    let last: Document | undefined;
+    beforeCommands(async (sent) => {
+      if (last !== undefined || !(sent['dropTarget'] || sent['create']?.includes('replaced'))) return;
+      await change();
+      if (sent['dropTarget']) last = await tenantState();
+    });
+    const from = ['tenant.keyed', 'tenant.log'];
+    await replacement('exact', from).run();
+    await undo('undo', 'exact', 'undo', { from }).run();
+    expect(await tenantState()).toEqual(last);
+  });
+
+  test('a script over all collections stops a swap that waits for a transaction, and an undo', async () => {
+    await fill();
+    const script = async (): Promise<void> => {
+      for (const name of (await visibleNames('tenant')).filter(isOwn))
+        await tenant.collection(name).updateMany({}, { $set: { price: 100 } });
+    };
+    const [from, before, session] = [['tenant.a', 'tenant.b'], await tenantState(), client.startSession()];
+    const job = replacement('scripted', from);
+    job.afterCopy = async () => {
+      session.startTransaction();
+      await tenant.collection('b').insertOne({}, { session });
+      await sleep(600);
+    };
+    const run = job.run('waiting for transaction', () => script().then(() => session.endSession()));
+    await expect(run).rejects.toThrow(/nothing was replaced: .* was changed/);
+    await job.cancel();
+    expect([(await visibleNames('tenant')).filter(isOwn), await tenantState()]).toEqual([[], before]);
+
+    const stream = tenant.collection('a').watch([{ $match: { operationType: 'invalidate' } }]);
+    await stream.tryNext();
+    await replacement('clean', from).run();
+    expect(await stream.next()).toMatchObject({ operationType: 'invalidate' });
+    await script();
+    await expect(undo('refused', 'clean', 'undo', { from }).run()).rejects.toThrow('was changed');
+    expect(await tenantState()).toEqual(before);
+    await undo('forced', 'clean', 'undo', { from, skipChecks: true }).run();
+    expect(await tenant.collection('b').distinct('price')).toEqual([100]);
+  });
+
   if (topology) return;
 
-  test('a write in the swap that conflicts with a restored document is kept and reported', async () => {
+  test('a write to a copy at the very moment of its rename fails the restore', async () => {
     await fill();
-    const { command } = Db.prototype;
-    vi.spyOn(Db.prototype, 'command').mockImplementation(async function (this: Db, sent, options) {
-      if (sent['to'] === 'tenant.a' && !sent['dropTarget'])
-        await tenant.collection('a').insertOne({ _id: 1 as never });
-      return command.call(this, sent, options);
-    });
-    const job = replacement('conflict', ['tenant.a']);
+    beforeCommands(
+      async (sent) =>
+        sent['dropTarget'] && tenant.collection(sent['renameCollection'].slice('tenant.'.length)).deleteOne(),
+    );
+    await expect(replacement('late', ['tenant.a']).run()).rejects.toThrow('at the moment of the swap');
+  });
+
+  test('an undo returns a collection that an application has replaced while it was being copied', async () => {
+    await fill();
+    const overwrite = () =>
+      tenant
+        .collection('b')
+        .aggregate([{ $out: 'a' }])
+        .toArray();
+    await replacement('out', ['tenant.a']).run('swapping', overwrite);
+    expect(await tenant.collection('a').distinct('name')).toEqual(['a']);
+    await undo('undo', 'out').run();
+    expect(await tenant.collection('a').distinct('name')).toEqual(['b']);
+  });
+
+  test('an undo skips a dropped tenant, and changes nothing if one replaced collection is missing', async () => {
+    await fill();
+    await client.db('gone').collection('a').insertOne({});
+    const from = ['gone.*', 'tenant.a', 'tenant.b'];
+    const job = replacement('both', from);
+    job.afterCopy = writeToEach;
     await job.run();
-    const [, kept = ''] =
-      /^1 document written during the swap .* see tenant\.(.*)$/.exec(job.warnings.join()) ?? [];
+    await client.db('gone').dropDatabase();
+    const partial = undo('partial', 'both', 'undo', { from });
+    await partial.run();
+    expect([partial.warnings, (await marks()).length]).toEqual([
+      [expect.stringContaining('left gone as it is')],
+      3,
+    ]);
+    await tenant.dropCollection((await visibleNames('tenant')).find(isOwn)!);
+    await expect(undo('again', 'partial', 'undo', { from }).run()).rejects.toThrow('nothing was returned');
+    expect(await marks()).toHaveLength(3);
+  });
+
+  test('the result counts the documents that expire at once, and a discarded collection is not copied', async () => {
+    await fill();
+    await admin({ setParameter: 1, ttlMonitorEnabled: false });
+    await tenant.collection('a').insertMany([{ at: new Date(0) }, { at: new Date() }]);
+    await tenant.collection('a').createIndex({ at: 1 }, TTL);
+    const job = new Job(['tenant.a'], { ...REPLACE, discards: true });
+    await job.run();
+    expect(job.warnings).toEqual([expect.stringContaining('a TTL deletes 1 document of tenant.a at once')]);
+    expect((await visibleNames('tenant')).filter(isOwn)).toEqual([]);
+  });
+
+  test('a swap that 0.6.0 has left with a free name is finished, and its undo keeps a refused write', async () => {
+    await fill();
+    const driver = await releasedModule<typeof import('mongodb')>('0.6.0', 'node_modules/mongodb');
+    const { restoreCollections } = await releasedModule<Job['code']>(
+      '0.6.0',
+      'src/agent/features/snapshotRestore/collections/job.ts',
+    );
+    const released = replacement('old', ['tenant.a', 'tenant.b']);
+    released.code = { restoreCollections, MongoClient: driver.MongoClient };
+    released.afterCopy = writeToEach;
+    beforeCommands(
+      async (sent) => sent['to'] === 'tenant.b' && Promise.reject(new Error('killed')),
+      driver.Db,
+    );
+    await expect(released.run()).rejects.toThrow('killed');
+    vi.restoreAllMocks();
+    await tenant.collection('b').insertOne({ _id: 1 as never });
+    const job = replacement('old', ['tenant.a', 'tenant.b']);
+    await job.run();
+    expect([job.warnings, (await marks()).length]).toEqual([[expect.stringContaining('did not fit')], 1]);
+    await expect(undo('narrow', 'old', 'undo', { from: ['tenant.a'] }).run()).rejects.toThrow(
+      'was not selected',
+    );
+
+    const back = undo('undo', 'old', 'undo', { from: ['tenant.a', 'tenant.b'] });
+    await back.run();
+    await undo('drop', 'old', 'drop').run();
+    const [, kept = ''] = /are in tenant\.(\S+),/.exec(back.warnings.join()) ?? [];
     expect(await tenant.collection(kept).find().toArray()).toEqual([{ _id: 1 }]);
-    expect(await tenant.collection('a').countDocuments({ name: 'a' })).toBe(20);
+    expect([await tenant.collection('a').indexExists('name_1__id_-1'), (await marks()).length]).toEqual([
+      true,
+      3,
+    ]);
   });
 
   test('a cancellation finishes a swap, but a later job does not; an undo then returns the swapped part', async () => {
@@ -226,16 +395,22 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     await interrupt('lost');
     expect(await undo('drop', 'lost', 'drop').run()).toContain('its swap is unfinished');
     expect(await marked()).toEqual(['b', 'series', 'series']);
-    await new Job(['tenant.a', 'tenant.b'], { kind: 'replaced', action: 'undo', by: 'lost' }).run();
+    await new Job(['tenant.a', 'tenant.b'], {
+      kind: 'replaced',
+      action: 'undo',
+      by: 'lost',
+      skipChecks: true,
+    }).run();
     expect(await marked()).toEqual(['a', 'b', 'series', 'series']);
   });
 
-  test("an undo refuses a journal that the tenant's user has pointed at another database", async () => {
+  test('a restore prunes old omissions, except for a TTL that is still to be set', async () => {
     await fill();
-    await replacement('altered').run();
-    const journal = tenant.collection(`belay.replaced.${recoveryKey('altered')}`);
-    await journal.updateOne({ _id: -1 as never }, { $set: { to: 'other.orders', action: 'remove' } });
-    await expect(undo('undo', 'altered').run()).rejects.toThrow('names other.orders, which was not selected');
+    const record = client.db('admin').collection('belayOmissions');
+    const rows = [{ list: 'notes' }, { list: 'ttls', state: 'set' }, { list: 'ttls' }];
+    await record.insertMany(rows.map((row, n) => ({ ...row, n, savedAt: new Date(0) })));
+    await replacement('pruning', ['tenant.a']).run();
+    expect(await record.distinct('n')).toEqual([2]);
   });
 
   test('the swap waits for an index build', async () => {

@@ -131,6 +131,8 @@ test('a database is rewound in place, the time after that is restorable, and an 
   expect((await stack.belay(rewind(time, 'unconfirmed'))).err).toMatch(
     /replaces the contents of shop\.\*.*--yes/s,
   );
+  const plan = await stack.belay([...rewind(time, 'planned'), '--plan']);
+  expect(plan.out + plan.err).toContain('the time series shop.series');
   await stack.run(...rewind(time, 'first'), '--yes');
   const { time: later, state } = await new Workload(client, 1).moment();
   expect(tenant(state)).toEqual(tenant(before));
@@ -139,6 +141,17 @@ test('a database is rewound in place, the time after that is restorable, and an 
   expect(await tenantNow()).toEqual(damaged);
   expect((await stack.belay(['restore', 'undo', 'first', '--yes'])).err).toContain('no data from before');
   await untilSaved(db, base, later);
+  const found = await stack.run('restore', 'find', 'orders');
+  expect(found).not.toMatch(/ rename | delete +shop\.series/);
+  const [, second, increment] = /swap +shop\.\* +- +(\d+):(\d+) +by restore first/.exec(found) ?? [];
+  const inside = ['--position', `${second}:${Number(increment) + 1}`];
+  for (const command of [
+    ['create', 'orders', '--yes'],
+    ['clone', 'orders', 'torn'],
+  ])
+    expect((await stack.belay(['restore', ...command, ...inside])).err).toContain(
+      'restore first was swapping',
+    );
   await stack.run(...rewind(later, 'second'), '--previous-data', 'discard', '--yes');
   expect(await tenantNow()).toEqual(tenant(before));
   expect(await untilRestore(stack, 'first')).not.toHaveProperty('undoUntil');

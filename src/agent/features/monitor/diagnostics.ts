@@ -10,7 +10,7 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import { namesIn } from '../../../collections/liveCatalog.ts';
 import { codeOf } from '../../../driver/command.ts';
 import type { CollationUse } from '../../../model/mongodb/collation.ts';
-import type { CopySpace } from '../../../protocol/copySpace.ts';
+import type { CopySpace, SwapRisk } from '../../../protocol/copySpace.ts';
 import {
   type CollectionFiles,
   type CollectionSpace,
@@ -26,6 +26,7 @@ import { bounded } from '../../../system/clock.ts';
 import { identify } from '../../../system/procfs.ts';
 import { backgroundReading } from '../../core/database/backgroundReading.ts';
 import { ClientPool, endpointOf, internalLogin, memberEndpoint, refusal } from '../../core/database/mongo.ts';
+import { readSwapRisks } from '../../core/database/swapRisks.ts';
 import type { Layout } from '../../core/layout.ts';
 import { killCurrentOp, readCurrentOps, type Server } from './currentOps.ts';
 import {
@@ -183,6 +184,13 @@ export class Diagnostics {
     return this.#run(
       (config) => [internalLogin(config)],
       ({ client }) => readLargestCollections(client, data, PLANNED_COLLECTIONS, catalogFilter(namespaces)),
+    );
+  }
+
+  swapRisks(namespaces: readonly string[]): Promise<readonly SwapRisk[]> {
+    return this.#run(
+      (config) => [internalLogin(config)],
+      ({ client }) => readSwapRisks(client, namespaces),
     );
   }
 

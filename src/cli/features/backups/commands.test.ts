@@ -369,6 +369,7 @@ test('restore find prints a run as one row, with a restore for each 1,000 of its
     ...{ since: time, until: time, done: true, omitted: 1003, recurring: 0, warnings: [] },
     items: [{ ...first, inRun: true }],
     runs: [{ ...first, count: 20_020, collections, complete: false }],
+    swaps: [{ restore: 'rewind', namespaces: ['t0.*', 't1.*'], time, position: '9:1' }],
     cut: { rows: 3, earliest: '2026-11-29T09:00:00Z' },
   };
   const { out } = await run('restore find orders', {
@@ -381,12 +382,14 @@ test('restore find prints a run as one row, with a restore for each 1,000 of its
       .split('\n')
       .slice(2, -1),
   ).toEqual([
-    `${time}  update  t0.invoices and 1000 more  20020      5:1`,
+    `${time}  swap    t0.*         -          9:1       and 1 more, by restore rewind`,
+    `${time}  update  t0.invoices  20020      5:1       and 1000 more`,
     expect.stringContaining(
       '3 rows beyond the limit, including the earliest of all, at 2026-11-29T09:00:00Z',
     ),
     '',
     `Before the update of t0.invoices and 1000 more at ${time}:`,
+    expect.stringContaining('--collection t0.invoices --as t0.invoices_5_1'),
     "  belay restore create orders --collection '*.invoices' --databases t0,t1,… --replace --backup base --position 5:1 -n default",
     '  belay restore create orders --collection t1000.invoices --replace --backup base --position 5:1 -n default',
     '  belay restore create orders --backup base --position 5:1 -n default',

@@ -1,16 +1,16 @@
 /** `belay restore find`. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DestructiveWrites, WriteRow } from '../../../api/oplogSearch.ts';
+import type { DestructiveWrites, SwapRow, WriteRow } from '../../../api/oplogSearch.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatList, type Millis, SECOND } from '../../../base/units.ts';
 import {
+  byPosition,
   cutText,
   describeRow,
   lostCountText,
   rowsOf,
   selectorsOf,
-  targetText,
 } from '../../../model/display/destructiveWrites.ts';
 import { MAX_NAMESPACES, sameDatabase, suffixedDatabase } from '../../../model/kinds/restoreNames.ts';
 import { MIN_BURST_WRITES } from '../../../protocol/oplogSearch.ts';
@@ -31,6 +31,8 @@ interface Database {
 
 const OWN_NAME_HINT =
   'MongoDB cannot rename a database. The second command keeps its name, and works unless one of its collections exists again.';
+const TTL_HINT =
+  'If a TTL deleted these documents, add --pause-expiry when you rewind them, or it deletes them again.';
 const SEVERAL_RESTORES_HINT = `A restore takes at most ${MAX_NAMESPACES} names, so run each command with --replace.`;
 const INCOMPLETE_RUN = `Collections with fewer than ${MIN_BURST_WRITES} such writes a second may be missing, also before its start; check the others.`;
 
@@ -75,7 +77,7 @@ function restoreCommand(
   return (...words) => belay(namespace, 'restore', ...words, '--backup', backup, '--position', position);
 }
 
-/** The copies come first, and the restore of the whole database last. `wanted` is the value of --collection. */
+/** The copies come first, for a run those of its first collection, and the restore of the whole database last. `wanted` is the value of --collection. */
 function commandsFor(row: WriteRow, database: Database, wanted = ''): readonly string[] {
   const [restore, { name, exists }] = [restoreCommand(row, database), database];
   if (restore === undefined) return [];
@@ -84,7 +86,6 @@ function commandsFor(row: WriteRow, database: Database, wanted = ''): readonly s
   const copy = (from: string, to: string): string =>
     restore('create', name, '--collection', from, '--as', to);
   const rewind = restore('create', name);
-  if (row.collections) return [rewind];
   if (row.copyable) return [copy(row.namespace, row.namespace + suffix), rewind];
   if (row.kind !== 'dropDatabase') return [rewind];
   if (wanted.includes('.')) return [copy(wanted, wanted + suffix), rewind];
@@ -124,6 +125,7 @@ function printCommands({ terminal }: Context, row: Row): void {
     commands.at(-1) ?? 'no usable snapshot precedes it',
     ...(offersOwnName ? [OWN_NAME_HINT] : []),
     ...(replaceCommands.length > 1 ? [SEVERAL_RESTORES_HINT] : []),
+    ...(row.kind === 'delete' && replaceCommands.length > 0 ? [TTL_HINT] : []),
     ...runNotes(row),
   ];
   terminal.out(`\n${section(inLine(`Before the ${describeRow(row)} at ${row.time}:`), lines).join('')}`);
@@ -140,6 +142,17 @@ function printOmissions({ terminal }: Context, report: DestructiveWrites): void 
   // Control planes before 0.6.0 report only the sum.
   if (recurring === undefined && omitted > 0)
     terminal.out(`Not shown: ${omitted} recurring or beyond the limit; see --all, --limit and --collection.`);
+}
+
+/** The last cell has any further words, so that a script finds the others by their number. */
+function cellsOf(row: Row | SwapRow): readonly string[] {
+  if ('restore' in row) {
+    const [first = '', ...others] = row.namespaces;
+    const more = others.length > 0 ? `and ${others.length} more, ` : '';
+    return [row.time, 'swap', first, '-', row.position, `${more}by restore ${row.restore}`];
+  }
+  const more = row.collections ? `and ${row.collections.length - 1} more` : '';
+  return [row.time, row.kind, row.namespace, lostCountText(row), row.position, more];
 }
 
 export async function find(context: Context, options: Options, name: string): Promise<void> {
@@ -162,19 +175,19 @@ export async function find(context: Context, options: Options, name: string): Pr
     `Searched ${report.since} to ${report.until}${scope}; --since and --until select another period.`,
   );
   const newestFirst = rowsOf({ items, runs }).toReversed();
-  const cells = newestFirst.map((row) => [
-    row.time,
-    row.kind,
-    targetText(row),
-    lostCountText(row),
-    row.position,
-  ]);
+  const { swaps = [] } = report;
+  const cells = [...rowsOf({ items, runs }), ...swaps].sort(byPosition).reverse().map(cellsOf);
+  const headers = ['TIME', 'WRITE', 'COLLECTION', 'DOCUMENTS', 'POSITION', 'NOTE'];
+  const width = cells.some((row) => row.at(-1) !== '') ? headers.length : headers.length - 1;
   terminal.out(
     cells.length === 0
       ? 'No drops or unusual bursts were found.'
-      : table(['TIME', 'WRITE', 'COLLECTION', 'DOCUMENTS', 'POSITION'], cells),
+      : table(
+          headers.slice(0, width),
+          cells.map((row) => row.slice(0, width)),
+        ),
   );
-  if (cells.length === 0 && database.exists && text(options, 'until') === undefined)
+  if (newestFirst.length === 0 && database.exists && text(options, 'until') === undefined)
     terminal.out(`Writes after ${report.until} are not saved yet; if the mistake is newer, search again.`);
   printOmissions(context, report);
   for (const row of newestFirst) printCommands(context, row);

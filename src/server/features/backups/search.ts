@@ -28,7 +28,8 @@ import {
 import { limitation, supports } from '../../../protocol/features.ts';
 import { MAX_FOUND_WRITES, type SearchQuery, type SearchResult } from '../../../protocol/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { type FoundWrite, reportRows } from './searchRows.ts';
+import { swapsOf } from '../../objects/scene.ts';
+import { type FoundWrite, isPartOf, reportRows, swapRows } from './searchRows.ts';
 import { LOCAL_ACCESS } from './storageAccess.ts';
 
 const DEFAULT_PERIOD: Millis = HOUR;
@@ -218,7 +219,10 @@ export async function findDestructiveWrites(
     ...gapWarnings(searched, since, until),
     ...uncertain.map(uncertainPeriodWarning),
   ];
-  const found = results.flatMap(({ range, result }) => foundIn(range, result, name, uncertain));
+  const swaps = await swapsOf(deps, database);
+  const found = results
+    .flatMap(({ range, result }) => foundIn(range, result, name, uncertain))
+    .filter((write) => !swaps.some((swap) => isPartOf(swap, write)));
   const hasEarlierOplog = since > savedPeriod(ranges).since;
   const rows = reportRows(withoutDuplicates(found), filter.limit, {
     since: hasEarlierOplog ? since : undefined,
@@ -231,6 +235,7 @@ export async function findDestructiveWrites(
     done: unread === 0,
     percent: Math.max(0, Math.floor(100 - (100 * unread) / (until + SECOND - since))),
     ...rows,
+    ...(swaps.length > 0 && { swaps: swapRows(swaps, since, until, filter.collection) }),
     omitted: recurring + rows.omitted,
     recurring,
     warnings: [...warnings, ...results.flatMap(({ result }) => result.warnings), ...rows.warnings],

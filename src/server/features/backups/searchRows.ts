@@ -1,8 +1,10 @@
 /** Turns the writes that agents have found into the rows of a report: runs across collections, and single writes. */
 
-import type { DestructiveWrites, WriteItem, WriteRun } from '../../../api/oplogSearch.ts';
+import type { DestructiveWrites, SwapRow, WriteItem, WriteRun } from '../../../api/oplogSearch.ts';
 import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { byPosition, describeRow } from '../../../model/display/destructiveWrites.ts';
+import { isInside, pointAt, touches } from '../../../mongodb/plan/protection/collectionRestore/swaps.ts';
+import type { Swap } from '../../../mongodb/plan/protection/collectionRestore/types.ts';
 import { type DestructiveWrite, mostNotable } from '../../../protocol/oplogSearch.ts';
 import { groupRuns } from '../../../protocol/writeRuns.ts';
 
@@ -98,3 +100,27 @@ export function reportRows(
     ),
   };
 }
+
+/** A swap drops views and moves buckets. Other deletes and updates in its time are an application's. */
+export const isPartOf = (swap: Swap, { kind, buckets, namespace, position }: DestructiveWrite): boolean =>
+  (kind === 'drop' || buckets === true) && touches(swap, namespace) && isInside(swap, pointAt(position));
+
+/** `collection` is the name of a database or of a collection. */
+export const swapRows = (
+  swaps: readonly Swap[],
+  since: Millis,
+  until: Millis,
+  collection: string | undefined,
+): readonly SwapRow[] =>
+  swaps
+    .filter((swap) => since <= pointAt(swap.until).time && pointAt(swap.from).time <= until)
+    .filter(
+      (swap) =>
+        collection === undefined || touches(swap, collection.includes('.') ? collection : `${collection}.*`),
+    )
+    .map(({ from, until: endPosition, ...swap }) => ({
+      ...swap,
+      time: formatMoment(pointAt(from).time),
+      position: from,
+      endPosition,
+    }));

@@ -7,6 +7,7 @@ import type { Restore } from '../../../model/index.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { databaseOf, isWholeDatabase, newNameOf } from '../../../model/kinds/restoreNames.ts';
 import type { CollectionSizes } from '../../../mongodb/plan/protection/collectionRestore/space.ts';
+import type { SwapRisk } from '../../../protocol/copySpace.ts';
 import type { AgentMonitor } from '../../core/agentMonitor.ts';
 import { type Answers, askReplicaSets } from '../queries/members.ts';
 
@@ -31,6 +32,17 @@ export async function measureCollections(
     ),
   ]);
   return { files: ifComplete(files), copies: ifComplete(copies) };
+}
+
+export async function findSwapRisks(
+  monitor: AgentMonitor,
+  members: readonly MemberStatus[],
+  namespaces: readonly string[],
+): Promise<readonly SwapRisk[]> {
+  const { answers } = await askReplicaSets(members, ({ host, serviceId }) =>
+    monitor.ask<'swapRisks'>(host, { kind: 'swapRisks', serviceId, namespaces }),
+  );
+  return answers.flatMap(({ value }) => value);
 }
 
 /** It is no refusal, because a name can be free by the time of the restore, which checks the names again. */

@@ -14,6 +14,7 @@ import { chooseMember, sourceOf } from '../../../mongodb/plan/protection/collect
 import {
   previewCollection,
   previewLoss,
+  swapWarnings,
 } from '../../../mongodb/plan/protection/collectionRestore/preview.ts';
 import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/progress.ts';
 import { collectionRequest } from '../../../mongodb/plan/protection/collectionRestore/replaced.ts';
@@ -29,7 +30,7 @@ import { getObject } from '../../objects/objects.ts';
 import { requestOf } from '../../objects/restores.ts';
 import { sceneOf } from '../../objects/scene.ts';
 import { topologyOf } from '../queries/service.ts';
-import { measureCollections, usedNameWarnings } from './collectionFiles.ts';
+import { findSwapRisks, measureCollections, usedNameWarnings } from './collectionFiles.ts';
 import { waitsForLocks } from './planLocks.ts';
 
 const MEASURE_LIMIT: Millis = 10 * SECOND;
@@ -75,19 +76,32 @@ export async function planRestore(
     const waits = detail === null ? [] : [{ on: 'RestoreQueued', detail }];
     const monitor = new AgentMonitor(deps.agents);
     const { members } = await topologyOf(deps, databaseKeyOf(object));
-    const [measured, usedNames, replayBytes] = await Promise.all([
+    const [measured, usedNames, replayBytes, risks] = await Promise.all([
       measureCollections(monitor, members, copy.namespaces),
       usedNameWarnings(monitor, members, spec),
       measureOplog(deps, cluster, { source: sourceOf(copy), time: copy.time }).catch(() => undefined),
+      copy.replaces ? findSwapRisks(monitor, members, copy.namespaces) : [],
     ]);
     const sizes = { ...measured, replayBytes };
     const warnings = copy.replaced
       ? []
-      : copyWarnings(scene, sourceOf(copy), chooseMember(scene, copy), sizes);
+      : copyWarnings(
+          scene,
+          sourceOf(copy),
+          chooseMember(scene, copy),
+          sizes,
+          copy.replaces && copy.previousData !== 'Discard' ? 2 : 1,
+        );
     return {
       ...previewLoss(scene, copy),
       steps: previewCollection(scene, copy, sizes),
-      warnings: [...usedNames, ...warnings.map((message) => ({ path: 'spec.namespaces', message }))],
+      warnings: [
+        ...usedNames,
+        ...[...warnings, ...swapWarnings(copy, risks)].map((message) => ({
+          path: 'spec.namespaces',
+          message,
+        })),
+      ],
       refusals: [],
       waits,
       converges: true,

@@ -46,24 +46,30 @@ const byName = (indexes: readonly Fields[]): Indexes =>
   new Map(indexes.map((index) => [String(index.get('name')), index]));
 
 /** Leaves the collection with only these indexes, besides that on `_id`. A new time series collection has one that its source may lack. */
-export async function setIndexes(copy: Copy, { options, indexes }: Indexed): Promise<void> {
+export async function setIndexes(
+  copy: Copy,
+  { options, indexes }: Indexed,
+  allowed: readonly string[] = [],
+): Promise<void> {
   const { db, name, access, uuid } = copy;
   const identity = { collectionUUID: new UUID(uuid), ...access };
   // `collMod` names a time series collection, and not its buckets.
-  for (const command of indexCommands({ name, options }, await liveIndexes(db, copy), byName(indexes)))
+  for (const command of indexCommands(
+    { name, options },
+    await liveIndexes(db, copy),
+    byName(indexes),
+    allowed,
+  ))
     await write(db, 'collMod' in command ? command : { ...command, ...identity });
 }
 
-/** Also sets the definition's TTLs. `collMod` spares an index its rebuild, but cannot change one of a time series collection. */
+/** For a time series collection. Also sets its TTLs, which rebuilds their indexes. */
 export async function setIndexesAndExpiry(copy: Copy, definition: Indexed): Promise<void> {
   const { db, name } = copy;
-  const { options, indexes } = definition;
-  const modify = (change: Document): Promise<unknown> => write(db, { collMod: publicName(name), ...change });
-  for (const index of indexes.filter((each) => each.has(TTL) && !options.has('timeseries')))
-    await modify({ index: { name: index.get('name'), [TTL]: index.get(TTL) } });
+  const { options } = definition;
   await setIndexes(copy, definition);
   if (options.has(TTL) || (await find(db, name))?.options.has(TTL))
-    await modify({ [TTL]: options.get(TTL) ?? 'off' });
+    await write(db, { collMod: publicName(name), [TTL]: options.get(TTL) ?? 'off' });
 }
 
 /** Reads the indexes of an existing collection. `options` are those with which it would be created. */
@@ -117,11 +123,15 @@ export function shard(
 /** Inserts documents unchanged, and returns those that were refused. */
 type Insert = (documents: readonly Buffer[]) => Promise<readonly WriteError[]>;
 
-export async function inserter({ db, name, access, uuid }: Copy, options: Fields): Promise<Insert> {
+export async function inserter(
+  { db, name, access, uuid }: Copy,
+  options: Fields,
+  { ordered = !options.has('timeseries') } = {},
+): Promise<Insert> {
   const command = {
     insert: name,
     collectionUUID: new UUID(uuid),
-    ordered: !options.has('timeseries'),
+    ordered,
     bypassDocumentValidation: options.has('validator') && !hasConstraint(options),
     ...access,
     ...(await keepEmptyTimestamps(db, name)),

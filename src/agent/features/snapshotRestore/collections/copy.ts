@@ -13,7 +13,7 @@ import { rangeQuery, shardKeyIndex } from '../../../../collections/chunks.ts';
 import { isBuckets, optionsForCopiedBuckets, type Stored } from '../../../../collections/collectionKind.ts';
 import { rawBatches, sizeOf } from '../../../../collections/cursor.ts';
 import { RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
-import { without } from '../../../../collections/options.ts';
+import { TTL, without } from '../../../../collections/options.ts';
 import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
 import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
@@ -26,7 +26,6 @@ import {
   inserter,
   missingIndexes,
   setIndexes,
-  setIndexesAndExpiry,
   shard,
 } from './commands.ts';
 import { type Ttl, ttlsOf, withoutExpiry } from './expiry.ts';
@@ -50,7 +49,7 @@ export interface Staged {
 export interface Copying extends Measuring {
   readonly context: RecoveryContext;
   readonly skipChecks: boolean;
-  /** The copy gets its TTLs after it has been read back. */
+  /** The copy gets its TTLs after the swap. */
   readonly keepsExpiry: boolean;
   readonly guard: CopyGuard | undefined;
   /** Says in the job's progress which of several collections this is. */
@@ -83,7 +82,7 @@ function actionOf({ name }: Copy, refills: boolean): Step['action'] {
 }
 
 /** Creates the empty copy, in place of one that an interrupted run has left. The buckets for `refill` wait in a plain collection. */
-async function createCopy(
+export async function createCopy(
   db: Db,
   name: string,
   refills: boolean,
@@ -134,7 +133,11 @@ async function* batchesOf(
 }
 
 /** Builds the copy's indexes. The job has progress as long as the running database lists an operation on the copy. */
-function buildIndexes({ context, label, guard }: Copying, copy: Copy, definition: Definition): Promise<void> {
+export function buildIndexes(
+  { context, label, guard }: Pick<Copying, 'context' | 'label' | 'guard'>,
+  copy: Copy,
+  definition: Definition,
+): Promise<void> {
   const activity = `building the indexes${label}`;
   let sightings = 0;
   const measure = async (): Promise<number> => {
@@ -149,18 +152,18 @@ function buildIndexes({ context, label, guard }: Copying, copy: Copy, definition
     return sightings;
   };
   context.progress('indexes', 0, 0, activity);
-  const build = setIndexes(copy, definition);
+  const build = setIndexes(copy, definition, [TTL]);
   return measuring(context, measure, guard?.whileBuilding(build) ?? build);
 }
 
-/** Returns how many of the oldest documents a capped copy lacks because its source was over its limit. */
+/** Returns the copy's checksum. A capped copy lacks the oldest documents if its source was over its limit. */
 async function checkCopy(
   { context, label, advance }: Copying,
   { from, original }: Part,
   source: Source,
   copy: Copy,
   expected: { readonly checksum: Checksum; readonly indexes: readonly Fields[] },
-): Promise<number> {
+): Promise<Checksum> {
   context.progress('indexes', 0, 0, `checking the copy${label}`);
   const found = await readChecksum(copy, advance);
   const isCapped = original.options.get('capped') === true && found.documents > 0;
@@ -168,7 +171,7 @@ async function checkCopy(
   const newest = { hint: { $natural: 1 }, skip: evicted };
   const wanted = evicted === 0 ? expected.checksum : await readChecksum(source, advance, newest);
   const difference = describeDifference(wanted, found) ?? (await missingIndexes(copy, expected.indexes));
-  if (difference === null) return evicted;
+  if (difference === null) return found;
   if ((await find(copy.db, copy.name))?.uuid !== copy.uuid)
     throw new RecoveryFailure('transient', `the copy of ${from} was dropped`);
   throw permanentFailure(
@@ -229,11 +232,11 @@ export async function copyPart(
 
   const indexes = refills ? [] : definition.indexes;
   await buildIndexes(copying, copy, { ...definition, indexes });
-  const evicted = copying.skipChecks
-    ? 0
-    : await checkCopy(copying, part, source, copy, { checksum, indexes });
-  if (copying.keepsExpiry && !refills) await setIndexesAndExpiry(copy, recovered);
-  if (evicted === 0) return result;
+  if (copying.skipChecks) return result;
+  const found = await checkCopy(copying, part, source, copy, { checksum, indexes });
+  const checked = { ...result, step: { ...step, checksum: found, hasChecksum: true } };
+  const evicted = checksum.documents - found.documents;
+  if (evicted === 0) return checked;
   const note = `the capped collection ${from} was over its limit, so the copy lacks its oldest ${formatCount(evicted, 'document')}`;
-  return { ...result, documents: documents - evicted, notes: [note] };
+  return { ...checked, documents: documents - evicted, notes: [note] };
 }

@@ -133,3 +133,8 @@ export async function saveTtls(client: MongoClient, restore: string, ttls: reado
 export async function moveTtls(client: MongoClient, { to, copy }: Step, uuid: string): Promise<void> {
   await rowsIn<TtlRow>(client).updateMany({ copy, 'entry.namespace': to }, { $set: { uuid } });
 }
+
+/** Points the recorded TTLs of a replaced collection at the copy that an undo has returned. */
+export async function passTtlsOn(client: MongoClient, { original, uuid }: Step): Promise<void> {
+  if (original) await rowsIn<TtlRow>(client).updateMany({ uuid: original }, { $set: { uuid } });
+}

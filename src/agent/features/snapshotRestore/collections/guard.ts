@@ -2,7 +2,6 @@
 import type { MongoClient } from 'mongodb';
 import { type Clock, monotonicNow, pause } from '../../../../base/clock.ts';
 import { type Bytes, formatDuration, MIB, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import { isRouterReply } from '../../../../driver/command.ts';
 import {
   COPY_RESERVE,
   type CopySize,
@@ -21,10 +20,12 @@ import type { RecoveryStage } from '../../../../protocol/recovery.ts';
 import { systemClock } from '../../../../system/clock.ts';
 import { type MemberAccess, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
 import { SPACE_RESERVE } from '../../../jobs/limits.ts';
+import { isRouter } from './changes.ts';
+import type { Definition } from './journal.ts';
 import { permanentFailure } from './live.ts';
 import type { OplogReader } from './pacing.ts';
-import { crampedDisk, destinationsOf, type Measuring, readSeeds } from './room.ts';
-import type { Part } from './routing.ts';
+import { crampedDisk, destinationsOf, type Measured, type Measuring, readSeeds } from './room.ts';
+import { readOriginal } from './selection.ts';
 import { nameOf, type SetObservation, WatchedSet } from './watchedSet.ts';
 
 /** The members are checked again after this many bytes or writes. */
@@ -111,12 +112,11 @@ export class CopyGuard {
 
   /** For writes that `admit` has not seen. */
   async watchAll(live: MongoClient): Promise<void> {
-    const isCluster = isRouterReply(await live.db('admin').command({ hello: 1 }));
-    for (const [shard, seeds] of await readSeeds(live, isCluster)) this.#watch(shard, seeds);
+    for (const [shard, seeds] of await readSeeds(live, await isRouter(live))) this.#watch(shard, seeds);
   }
 
   /** Fails if the copies of these parts would not fit, and warns if they overwrite an oplog. */
-  async admit(measuring: Measuring, parts: readonly Part[]): Promise<void> {
+  async admit(measuring: Measuring, parts: readonly Measured[]): Promise<void> {
     const needs: MemberNeed[] = [];
     for (const [shard, { seeds, size }] of await destinationsOf(measuring, parts)) {
       const observation = await this.#watch(shard, seeds).observe();
@@ -132,6 +132,20 @@ export class CopyGuard {
     const ownHost = this.#sets.get('')?.ownHost;
     const isOnlyOwnDisk = short.every(({ hosts }) => hosts.every((host) => host === ownHost));
     throw isOnlyOwnDisk ? new RecoveryFailure('member', message) : permanentFailure(message);
+  }
+
+  /** Does the same for the copy of a collection of the running database. */
+  async admitLive(live: MongoClient, from: string, { sharding }: Definition): Promise<void> {
+    const measuring = {
+      scratch: live,
+      live,
+      isCluster: await isRouter(live),
+      replaces: false,
+      advance: () => {},
+    };
+    await this.admit(measuring, [
+      { from, to: from, original: await readOriginal(live, from), chunks: sharding },
+    ]);
   }
 
   #warnOfOverwrite(shard: string, space: ReplicaSetSpace, added: CopySize): void {

@@ -15,13 +15,13 @@ import {
   type RestoreNames,
 } from '../../../../model/kinds/restoreNames.ts';
 import { NO_OMISSIONS, omissionsSchema } from '../../../../model/kinds/restoreOmissions.ts';
-import type { CollectionJob, ReplacedJob } from '../../../../protocol/recovery.ts';
+import type { CollectionJob, ReplacedJob, SwapPeriod } from '../../../../protocol/recovery.ts';
 import { type RecoveryContext, RecoveryFailure, withLayoutOf } from '../../../jobs/context.ts';
 import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
 import { dataPathOf } from '../../../jobs/scratchMongod.ts';
 import { recoveryKey } from '../../../jobs/store.ts';
 import { withNamespaces } from '../namespaces.ts';
-import { committedPace } from './guard.ts';
+import { CopyGuard, committedPace } from './guard.ts';
 import { type Attempt, earlierAttempts, type Head, Journal, jobOf, type Result } from './journal.ts';
 import { creationFailure, drop, find, type Live, permanentFailure, retried } from './live.ts';
 import { type Differences, OmissionTracker } from './omissions.ts';
@@ -29,6 +29,7 @@ import { publish } from './publish.ts';
 import {
   dropReplaced,
   journalOfReplacement,
+  keepRefusedWrites,
   type Prepared,
   prepareSwap,
   prepareUndo,
@@ -60,6 +61,7 @@ const namesOf = (job: CollectionJob | ReplacedJob): RestoreNames => ({
 interface Outcome extends Result {
   /** The names that could not be given, with the reasons. Empty if there are none. */
   readonly problems: string;
+  readonly swap?: SwapPeriod;
 }
 
 export interface CopyTarget {
@@ -90,11 +92,11 @@ async function settle(
   keepCommitted = false,
 ): Promise<void> {
   const journal = new Journal(client, attempt);
-  const committed = await journal.abandon();
+  const committed = await journal.abandon({ untilSwap: !keepCommitted });
   if (committed !== null) {
     if (keepCommitted) return;
     if (!committed.swaps || attempt.replaces)
-      await publish({ client, journal, checksDocuments: false, advance });
+      await publish({ client, journal, checksDocuments: attempt.isInAdmin === true, advance });
   }
   await journal.remove(advance);
 }
@@ -196,15 +198,17 @@ async function prepareCopies(
 }
 
 async function prepareAndCommit(run: Run, attempt: Attempt): Promise<void> {
-  const { context, job, names, advance } = run;
+  const { context, job, names } = run;
   const inDatabase = <T>(work: (client: MongoClient) => Promise<T>): Promise<T> =>
     retried(run.live, context.signal, work);
   const prepared: Prepared & Partial<Differences> =
     job.kind === 'replaced'
-      ? await inDatabase((client) => prepareUndo(client, recoveryKey(job.by), names.from))
+      ? await inDatabase((client) =>
+          prepareUndo(client, recoveryKey(job.by), names.from, job.skipChecks === true),
+        )
       : await prepareCopies(run, job, attempt);
   const { steps, result } = attempt.replaces
-    ? await inDatabase((client) => prepareSwap(context, client, names.from, prepared, advance))
+    ? await inDatabase((client) => prepareSwap(client, names.from, prepared))
     : prepared;
   const { ttls = [], notes = [] } = prepared;
   const setAside = steps.filter(({ action }) => action === 'remove').map(({ to }) => `${to} was set aside`);
@@ -220,9 +224,19 @@ async function prepareAndCommit(run: Run, attempt: Attempt): Promise<void> {
     throw new RecoveryFailure('transient', 'another attempt has dropped the copies');
 }
 
-async function outcomeOf({ context, omissions }: Run, head: Head | null): Promise<Outcome> {
+const keyOf = ({ record }: Run): string => jobOf({ name: collectionOf(record().temporary) });
+
+async function outcomeOf(run: Run, head: Head | null): Promise<Outcome> {
   if (head?.result === undefined) throw new RecoveryFailure('transient', 'the journal was dropped');
-  const { result, problems = [], notes = [], done = 0, steps = 0 } = head;
+  const { context, job, names, live, omissions } = run;
+  const { result, problems = [], done = 0, steps = 0, swapFrom, swapUntil } = head;
+  const refusedWrites =
+    job.kind === 'replaced'
+      ? await retried(live, context.signal, (client) =>
+          keepRefusedWrites(client, recoveryKey(job.by), keyOf(run), names.from),
+        )
+      : [];
+  const notes = [...refusedWrites, ...(head.notes ?? [])];
   const unfinished =
     done < steps ? [`${steps - done} of ${steps} collections (the swap was interrupted)`] : [];
   // The database's own users can write to the journal.
@@ -235,6 +249,7 @@ async function outcomeOf({ context, omissions }: Run, head: Head | null): Promis
     omissions: await omissions.finish(recorded, lastNotes),
     warnings: [...firstNotes(notes, 'collections'), ...result.warnings],
     problems: formatList([...unfinished, ...problems]),
+    ...(swapFrom && swapUntil && { swap: { from: swapFrom, until: swapUntil } }),
   };
 }
 
@@ -242,25 +257,37 @@ async function runAttempt(run: Run): Promise<Outcome> {
   const { context, job, scope, live } = run;
   const { replaces } = scope;
   // Another member may have finished the swap. A second one would replace the writes since then.
-  const key = jobOf({ name: collectionOf(run.record().temporary) });
   const finished =
-    replaces && (await live(context.signal, (client) => journalOfReplacement(client, key, replaces).head()));
+    replaces &&
+    (await live(context.signal, async (client) =>
+      (await journalOfReplacement(client, keyOf(run), replaces)).head(),
+    ));
   if (finished) return outcomeOf(run, finished);
   // Not retried: nothing is lost yet, and the control plane may choose another member.
   const isCommitted = await live(context.signal, (client) => resumeOrBegin(run, client));
   const attempt = run.record().attempt as Attempt;
   if (!isCommitted) await prepareAndCommit(run, attempt);
-  const advance = (done: number, total: number): void => {
+  const show = (done: number, total: number): void => {
     const count = `(${done + 1} of ${total})`;
     if (replaces) context.progress('swap', 0, 0, `swapping the collections ${count}`);
     else context.progress('copy', 0, 0, `renaming the copies ${count}`);
-    run.advance();
   };
-  const checksDocuments = job.kind === 'replaced' || !job.skipChecks;
+  const waiting = (reason: string): void => context.progress('indexes', 0, 0, reason);
+  const [{ members }, { skipChecks = false }] = [context, job];
+  const copying = { context, guard: members && new CopyGuard({ context, members, skipChecks }) };
   const head = await retried(live, context.signal, async (client) => {
     const journal = new Journal(client, attempt);
     const pace = await committedPace(context, client, replaces ? 'swap' : 'copy');
-    await publish({ client, journal, checksDocuments, advance, pace });
+    await publish({
+      client,
+      journal,
+      checksDocuments: !skipChecks,
+      advance: run.advance,
+      show,
+      waiting,
+      copying,
+      pace,
+    });
     return journal.head();
   });
   return outcomeOf(run, head);
@@ -282,7 +309,10 @@ export async function restoreCollections(
 ): Promise<string> {
   const names = namesOf(job);
   const replaces = job.kind === 'replaced' || job.replace !== undefined;
-  const scope = { databases: newDatabasesOf(names), ...(replaces && { replaces: names.from }) };
+  const scope = {
+    databases: newDatabasesOf(names),
+    ...(replaces && { replaces: names.from, isInAdmin: true, discards: job.discards === true }),
+  };
   let progress = 0;
   const advance = (): void => void progress++;
   context.measures.add(() => progress);
@@ -305,6 +335,7 @@ export async function restoreCollections(
     await retried(target.live, context.signal, (client) => new Journal(client, attempt).remove(advance));
   for (const warning of outcome.warnings) context.warn(warning);
   context.omitted?.(outcome.omissions ?? NO_OMISSIONS);
+  if (outcome.swap) context.swapped?.(outcome.swap);
   if (outcome.problems !== '')
     throw permanentFailure(
       `could not restore ${outcome.problems}; any other collections and views are restored`,

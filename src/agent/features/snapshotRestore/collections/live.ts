@@ -24,8 +24,9 @@ import { RecoveryFailure } from '../../../jobs/context.ts';
 import { COPY_ATTEMPTS, COPY_RETRY } from '../../../jobs/limits.ts';
 
 export const MAJORITY = majorityWithin(RESTORE_WRITE_TIMEOUT);
-/** With CollectionUUIDMismatch: an attempt on another member dropped the temporary collection. */
-const REPLACED: readonly unknown[] = [NAMESPACE_NOT_FOUND, 361];
+const UUID_MISMATCH = 361;
+/** With QueryPlanKilled: another member or an application has dropped or renamed the collection. */
+export const REPLACED: readonly number[] = [NAMESPACE_NOT_FOUND, UUID_MISMATCH, 175];
 
 /** Runs `work` with a new connection. */
 export type Live = <T>(signal: AbortSignal, work: (client: MongoClient) => Promise<T>) => Promise<T>;
@@ -69,7 +70,7 @@ export function liveDatabase(
 export const mayPass = (error: unknown): boolean =>
   error instanceof RecoveryFailure
     ? error.fault === 'transient'
-    : isTemporary(error) || REPLACED.includes(codeOf(error));
+    : isTemporary(error) || REPLACED.includes(codeOf(error) ?? 0);
 
 /** Whether the database or a check has refused the work, so that another attempt would fail too. */
 export const isRefusal = (error: unknown): error is Error =>

@@ -20,7 +20,7 @@ export const batchesOf = (
 ): AsyncGenerator<Buffer[]> =>
   rawBatches(db, { find: name, filter, ...access, ...LOCAL }, { batchBytes: RESTORE_BATCH_BYTES });
 
-async function writeAll(db: Db, command: Document): Promise<void> {
+export async function writeAll(db: Db, command: Document): Promise<void> {
   const { writeErrors } = await write(db, command);
   if (writeErrors !== undefined) throw new MongoServerError(writeErrors[0]);
 }

@@ -3,8 +3,11 @@
  * size limits. It holds no credentials.
  */
 import type { Collection, Document, MongoClient } from 'mongodb';
+import { DAY } from '../../../../base/units.ts';
 import { OMISSIONS_COLLECTION, type OmissionLists } from '../../../../model/kinds/restoreOmissions.ts';
 import { MAJORITY } from './live.ts';
+
+const KEPT_FOR = 90 * DAY;
 
 /** One entry of a list. */
 export interface Row<Entry = unknown> extends Document {
@@ -30,11 +33,19 @@ export async function saveList(
   const upserts = rows.map((row, position) => ({
     replaceOne: {
       filter: { _id: `${restore}/${list}/${position}` },
-      replacement: { restore, list, ...row },
+      replacement: { restore, list, savedAt: new Date(), ...row },
       upsert: true,
     },
   }));
   await rowsIn(client).bulkWrite(upserts);
+}
+
+/** Keeps each TTL that an operation may still have to set. */
+export async function pruneLists(client: MongoClient): Promise<void> {
+  await rowsIn(client).deleteMany({
+    savedAt: { $lt: new Date(Date.now() - KEPT_FOR) },
+    $or: [{ list: { $ne: 'ttls' } }, { state: { $in: ['set', 'kept'] } }],
+  });
 }
 
 export async function readList<Entry>(

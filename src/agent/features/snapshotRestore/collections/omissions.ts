@@ -12,7 +12,7 @@ import type { RecoveryContext } from '../../../jobs/context.ts';
 import type { withNamespaces } from '../namespaces.ts';
 import { saveTtls, type Ttl } from './expiry.ts';
 import { creationFailure, type Live, retried } from './live.ts';
-import { readList, saveList } from './omissionRecord.ts';
+import { pruneLists, readList, saveList } from './omissionRecord.ts';
 import { findMissingUsers, readAccounts, restoreUsers, type StoredAccount } from './users.ts';
 
 /** How the copies differ from their sources. */
@@ -72,6 +72,7 @@ export class OmissionTracker {
   async record(client: MongoClient, { ttls, notes }: Differences): Promise<Omissions> {
     const [rules, earlier] = [this.#rules, this.#accounts];
     const users = rules && earlier && (await findMissingUsers(client, { from: this.#from, rules, earlier }));
+    await pruneLists(client);
     await saveTtls(client, this.#restore, ttls);
     return this.#with(client, NO_OMISSIONS, {
       ttls: ttls.map(({ entry }) => entry),

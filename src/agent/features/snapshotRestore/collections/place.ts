@@ -1,7 +1,12 @@
 /** Gives one copy its new name. Every step can be repeated, also by another member. */
 
 import { type Db, type Document, UUID } from 'mongodb';
-import { describeDifference, readChecksum } from '../../../../collections/checksum.ts';
+import {
+  addDocument,
+  describeDifference,
+  emptyChecksum,
+  readChecksum,
+} from '../../../../collections/checksum.ts';
 import { BUCKETS } from '../../../../collections/collectionKind.ts';
 import { rawBatches, sizeOf } from '../../../../collections/cursor.ts';
 import { idOf, idValue } from '../../../../collections/ids.ts';
@@ -19,9 +24,11 @@ import {
   shard,
   shardingOf,
 } from './commands.ts';
+import type { Copying } from './copy.ts';
 import { moveTtls, withoutExpiry } from './expiry.ts';
 import type { Definition, Journal, Step } from './journal.ts';
 import { find, findStored, type Listed, permanentFailure, seriesOptionsOf, write } from './live.ts';
+import type { Waiting } from './locks.ts';
 
 /** One step, with the name that it gives. */
 export interface Task {
@@ -32,9 +39,14 @@ export interface Task {
   readonly name: string;
   /** The name is in use, so applications may write to the collection as soon as it exists. */
   readonly swaps: boolean;
-  /** Whether a refilled collection is read back. */
+  /** Whether the copy and a refilled collection are read back. */
   readonly checksDocuments: boolean;
   readonly advance: () => void;
+  /** Shows this step in the job's progress. */
+  readonly swapping: () => void;
+  readonly waiting: Waiting;
+  /** Absent for a cancelled job, which has no time to read or copy a whole collection. */
+  readonly copying?: Pick<Copying, 'context' | 'guard'> | undefined;
   /** Gets the size of each batch of buckets, and returns when the next one may follow. */
   readonly pace: ((bytes: number) => Promise<void>) | undefined;
 }
@@ -103,16 +115,19 @@ async function refill(task: Task): Promise<void> {
   const filledUntil = buckets.uuid === step.uuid ? step.filledUntil : null;
   const filter = filledUntil == null ? {} : { _id: { $gt: filledUntil } };
   const remaining = { find: step.copy, filter, sort: { _id: 1 }, ...LOCAL };
+  const inserted = emptyChecksum();
   for await (const batch of rawBatches(db, remaining, { batchBytes: RESTORE_BATCH_BYTES })) {
     // An interrupted run may have inserted a part of the batch.
     const refused = (await insert(batch)).find(({ error }) => error.code !== DUPLICATE_KEY);
     if (refused !== undefined) throw refused.error;
+    for (const bucket of batch) addDocument(inserted, bucket);
     await journal.updateStep(index, { filledUntil: idValue(idOf(batch.at(-1)!)) });
     await task.pace?.(sizeOf(batch));
     task.advance();
   }
-  const comparesDocuments = checksDocuments && !swaps;
-  const found = comparesDocuments ? await readChecksum(buckets, task.advance) : step.checksum;
+  // After a swap the collection has new measurements too, so only the inserted buckets can be compared.
+  const moved = step.hasChecksum && filledUntil == null ? inserted : step.checksum;
+  const found = checksDocuments && !swaps ? await readChecksum(buckets, task.advance) : moved;
   await setIndexesAndExpiry(buckets, step.definition);
   if (!checksDocuments) return;
   const difference =

@@ -1,20 +1,21 @@
 /** Runs the remaining steps of a committed attempt. */
 
 import type { MongoClient } from 'mongodb';
+import { formatPosition } from '../../../../base/oplogPosition.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
-import type { Journal, Step, StepReport } from './journal.ts';
-import { isRefusal } from './live.ts';
+import { markOplog } from './changes.ts';
+import { Exchange } from './exchange.ts';
+import type { Step, StepReport } from './journal.ts';
+import { isRefusal, permanentFailure } from './live.ts';
 import { place, type Task } from './place.ts';
-import { setAside, swap } from './swap.ts';
+import { setAside, swap, swapNotes } from './swap.ts';
 
-export interface Publishing {
+export interface Publishing
+  extends Pick<Task, 'journal' | 'checksDocuments' | 'advance' | 'copying'>,
+    Partial<Pick<Task, 'pace' | 'waiting'>> {
   readonly client: MongoClient;
-  readonly journal: Journal;
-  /** Whether a refilled collection is read back. */
-  readonly checksDocuments: boolean;
-  /** Called whenever there is progress, with the number of finished steps and of all steps. */
-  readonly advance: (done: number, total: number) => void;
-  readonly pace?: Task['pace'];
+  /** Called before each step, with its index and the number of all steps. */
+  readonly show?: (index: number, total: number) => void;
 }
 
 /** Returns why the work is impossible, or null. */
@@ -31,48 +32,52 @@ async function obstacleOf(work: Promise<unknown>): Promise<string | null> {
 /** A copy that cannot get its name is kept under a name of its own. */
 async function runStep(task: Task): Promise<StepReport> {
   const { journal, index, step, db, swaps } = task;
-  const notes: string[] = [];
-  const obstacle = await obstacleOf(swaps ? swap(task, (note) => notes.push(note)) : place(task));
-  if (obstacle === null) return { problems: [], notes };
+  const obstacle =
+    step.obstacle ?? (step.isRenamed ? null : await obstacleOf(swaps ? swap(task) : place(task)));
+  if (obstacle === null) return { problems: [], notes: swaps ? await swapNotes(task) : [] };
   const spare = { ...task, swaps: false, name: `belay.restored.${journal.attempt.name.slice(-8)}.${index}` };
   const isKept = step.action !== 'remove' && (await obstacleOf(place(spare))) === null;
   const location = isKept ? `; the restored one is ${db.databaseName}.${spare.name}` : '';
-  return { problems: [`${step.to} (${obstacle}${location})`], notes };
+  return { problems: [`${step.to} (${obstacle}${location})`], notes: [] };
+}
+
+/** A refusal that comes before any change abandons the attempt. */
+async function exchange([first, ...others]: readonly Task[]): Promise<void> {
+  if (first === undefined) return;
+  const obstacle = await obstacleOf(new Exchange([first, ...others]).run());
+  if (obstacle === null) return;
+  await first.journal.record({ state: 'abandoned' });
+  throw permanentFailure(`nothing was replaced: ${obstacle}`);
 }
 
 export async function publish({
   client,
-  journal,
-  checksDocuments,
-  advance,
+  show,
   pace,
+  waiting = () => {},
+  ...shared
 }: Publishing): Promise<void> {
-  const first = await journal.claim();
-  const steps = await journal.steps();
-  const swaps = journal.attempt.replaces !== undefined;
-  const taskOf = (step: Step, index: number): Task => {
+  const { journal } = shared;
+  const { done = 0, isExchanged, swapUntil } = await journal.claim();
+  const { replaces, isInAdmin } = journal.attempt;
+  const swaps = replaces !== undefined;
+  const taskOf = (step: Step, index: number, steps: readonly Step[]): Task => {
     const [database, name] = splitNamespace(step.to);
-    const progress = (): void => advance(index, steps.length);
-    return {
-      journal,
-      index,
-      step,
-      db: client.db(database),
-      name,
-      swaps,
-      checksDocuments,
-      advance: progress,
-      pace,
-    };
+    const swapping = (): void => show?.(index, steps.length);
+    return { ...shared, index, step, db: client.db(database), name, swaps, pace, waiting, swapping };
   };
-  const tasks = steps.map(taskOf).slice(first);
+  if (isInAdmin && !isExchanged) await exchange((await journal.steps()).map(taskOf));
+  const tasks = (await journal.steps()).map(taskOf).slice(done);
   // A new view could otherwise form a cycle with an old one, or have another collation than the old one that it reads.
   for (const task of tasks.filter(({ step }) => swaps && step.action === 'createView')) {
     task.advance();
     await obstacleOf(setAside(task));
   }
   for (const task of tasks) {
+    task.swapping();
     task.advance();
     await journal.finishStep(task.index, await runStep(task));
   }
+  if (isInAdmin && swapUntil === undefined)
+    await journal.record({ swapUntil: formatPosition((await markOplog(client)) + 1n) });
 }

@@ -1,19 +1,24 @@
 /** What a replacement checks and adds before it commits, and how it is undone or made final. */
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Document, MongoClient } from 'mongodb';
+import type { MongoClient } from 'mongodb';
 import { formatCount, formatList } from '../../../../base/units.ts';
-import {
-  kindOf,
-  listedCollectionOf,
-  publicName,
-  publicNamespace,
-} from '../../../../collections/collectionKind.ts';
+import { kindOf, listedCollectionOf, publicName } from '../../../../collections/collectionKind.ts';
 import { eachDocument } from '../../../../collections/cursor.ts';
-import { newDatabasesOf, OLD_NAMES } from '../../../../model/kinds/restoreNames.ts';
-import type { RecoveryContext } from '../../../jobs/context.ts';
-import { COPY_RETRY } from '../../../jobs/limits.ts';
-import { dropAll, Journal, type Result, replacedPrefix, type Step, stepOf } from './journal.ts';
-import { permanentFailure } from './live.ts';
+import { namesIn } from '../../../../collections/liveCatalog.ts';
+import { collectionOf, databaseOf, newDatabasesOf, OLD_NAMES } from '../../../../model/kinds/restoreNames.ts';
+import { copyOf, definitionOf, shardingOf } from './commands.ts';
+import { Catalog } from './expiry.ts';
+import {
+  dropAll,
+  dropEmptyJournals,
+  Journal,
+  jobOf,
+  type Result,
+  replacedPrefix,
+  type Step,
+  stepOf,
+  swapAttempts,
+} from './journal.ts';
+import { find, permanentFailure, write } from './live.ts';
 import { isSelected } from './selection.ts';
 
 export interface Prepared {
@@ -26,11 +31,19 @@ export interface Prepared {
 const databasesOf = (from: readonly string[]): readonly string[] => newDatabasesOf({ from, to: OLD_NAMES });
 
 /** The journal that a replacement has left. Its head is null if the job has not ended, or has replaced nothing. */
-export const journalOfReplacement = (
+export async function journalOfReplacement(
   client: MongoClient,
   job: string,
   replaces: readonly string[],
-): Journal => new Journal(client, { name: replacedPrefix(job), databases: databasesOf(replaces), replaces });
+): Promise<Journal> {
+  const attempt = (await swapAttempts(client, true)).find((each) => jobOf(each) === job);
+  return new Journal(client, {
+    name: replacedPrefix(job),
+    databases: databasesOf(replaces),
+    ...attempt,
+    replaces,
+  });
+}
 
 /** Lists the selected collections and views that exist now, and refuses those that cannot be set aside. */
 export async function replaceableNames(
@@ -52,44 +65,17 @@ export async function replaceableNames(
   return names;
 }
 
-/** MongoDB renames no collection during an index build, so the swap would stop halfway. Each sighting counts as progress. */
-async function awaitIndexBuilds(
-  context: RecoveryContext,
-  client: MongoClient,
-  selection: readonly string[],
-  advance: () => void,
-): Promise<void> {
-  for (;;) {
-    const { inprog } = await client
-      .db('admin')
-      .command({ currentOp: 1, 'command.createIndexes': { $exists: true } });
-    const namespaces = (inprog as readonly Document[]).map(({ ns }) => publicNamespace(String(ns)));
-    const building = namespaces.find((namespace) => isSelected(selection, namespace));
-    if (building === undefined) return;
-    context.progress(
-      'indexes',
-      0,
-      0,
-      `waiting for an index build on ${building}; dropping that index ends it`,
-    );
-    advance();
-    await sleep(COPY_RETRY, undefined, { signal: context.signal });
-  }
-}
-
 /** Adds the steps that set aside later collections. Time series that are copied come last, so that the others change together. */
 export async function prepareSwap(
-  context: RecoveryContext,
   client: MongoClient,
   selection: readonly string[],
   { steps, result, untouched = [] }: Prepared,
-  advance: () => void,
 ): Promise<Prepared> {
-  await awaitIndexBuilds(context, client, selection, advance);
   const known = new Set([...steps.map(({ to }) => to), ...untouched]);
   const later = [...(await replaceableNames(client, selection))].filter((name) => !known.has(name)).sort();
-  const notes = later.length === 0 ? [] : [`set aside ${formatList(later)}, which did not exist then`];
   const all = [...steps, ...later.map((name) => stepOf('remove', name))];
+  const removed = all.flatMap(({ action, to }) => (action === 'remove' ? to : []));
+  const notes = removed.length === 0 ? [] : [`set aside ${formatList(removed)}, which did not exist then`];
   const isSlow = ({ action }: Step): number => Number(action === 'refill');
   return {
     steps: all.sort((a, b) => isSlow(a) - isSlow(b)),
@@ -97,21 +83,106 @@ export async function prepareSwap(
   };
 }
 
-/** The steps that return the collections which `job` has replaced. */
+/** Finds the step's data, which a failed undo may have renamed. Null if it is gone. */
+async function locate(
+  client: MongoClient,
+  catalog: Catalog,
+  journal: Journal,
+  step: Step,
+): Promise<Step | null> {
+  const db = client.db(databaseOf(step.to));
+  if (step.action !== 'rename') return step.copy === '' || (await find(db, step.copy)) ? step : null;
+  const copy = collectionOf((await catalog.namespaceOf(db.databaseName, step.uuid)) ?? '.');
+  const listed = copy.startsWith('belay.') ? await find(db, copy) : null;
+  if (listed === null) return null;
+  if (journal.attempt.isInAdmin) return { ...step, copy };
+  // Release 0.6.0 recorded no definition.
+  const kept = copyOf(db, listed);
+  return { ...step, copy, definition: await definitionOf(kept, listed.options, await shardingOf(kept)) };
+}
+
+/** The steps that return the collections which `job` has replaced. A database that was dropped since stays as it is. */
 export async function prepareUndo(
   client: MongoClient,
   job: string,
   selection: readonly string[],
+  skipChecks: boolean,
 ): Promise<Prepared> {
-  const journal = journalOfReplacement(client, job, selection);
-  const steps = await journal.undoSteps();
+  const journal = await journalOfReplacement(client, job, selection);
+  const recorded = await journal.undoSteps();
+  const swapped = recorded.length === 0 ? [] : await journal.steps();
+  const catalog = new Catalog(client);
+  const [steps, warnings, untouched] = [[] as Step[], [] as string[], swapped.map(({ to }) => to)];
+  for (const [database, own] of Map.groupBy(recorded, ({ to }) => databaseOf(to))) {
+    const [found, lost] = [[] as Step[], [] as string[]];
+    for (const step of own) {
+      // An interrupted swap has not replaced it, or an interrupted undo has returned it.
+      const live = await catalog.uuidOf(step.to);
+      if (step.action === 'rename' && live !== '' && [step.uuid, step.original].includes(live)) continue;
+      const located = await locate(client, catalog, journal, step);
+      if (located === null || located.isBehind) lost.push(step.to);
+      if (located !== null) found.push(located);
+    }
+    const isGone = async ({ uuid }: Step): Promise<boolean> =>
+      (await catalog.namespaceOf(database, uuid)) === null;
+    if (
+      lost.length > 0 &&
+      !found.some(({ copy }) => copy) &&
+      (await Promise.all(swapped.map(isGone))).every(Boolean)
+    ) {
+      warnings.push(
+        `left ${database} as it is, because it was dropped together with its replaced collections`,
+      );
+      untouched.push(...(await replaceableNames(client, [`${database}.*`])));
+      continue;
+    }
+    const loss = `the replaced data of ${formatList(lost)} was dropped, or lacks its last writes`;
+    if (lost.length > 0 && !skipChecks)
+      throw permanentFailure(
+        `nothing was returned, because ${loss}; restore to a time before the swap, or return the rest with skipChecks (--skip-checks)`,
+      );
+    if (lost.length > 0) warnings.push(loss);
+    for (const step of found) steps.push(step);
+  }
   if (steps.length === 0)
     throw permanentFailure(
-      `${journal.attempt.databases[0]}.${journal.attempt.name} does not exist, so that restore has replaced nothing, or the replaced data has been dropped or rewound since; restore to a time before it instead`,
+      'that restore has replaced nothing, or the replaced data has been dropped or rewound since; restore to a time before it instead',
+    );
+  const unchecked = steps.flatMap(({ to, copy, hasChecksum }) => (copy === '' || hasChecksum ? [] : to));
+  if (unchecked.length > 0)
+    warnings.push(
+      `the replaced data of ${formatList(unchecked)} had no checksum, so later writes to it would not have been noticed`,
     );
   const returned = steps.filter(({ action }) => action !== 'remove').length;
   const message = `returned ${formatCount(returned, 'collection')} of ${formatList(selection)}`;
-  return { steps, result: { message, warnings: [] }, untouched: (await journal.steps()).map(({ to }) => to) };
+  return { steps, result: { message, warnings }, untouched };
+}
+
+/** Makes the writes that did not fit during the swap of `job` last as long as the data that its undo has replaced. Returns a note for each. */
+export async function keepRefusedWrites(
+  client: MongoClient,
+  job: string,
+  undo: string,
+  selection: readonly string[],
+): Promise<readonly string[]> {
+  const [from, to] = [replacedPrefix(job), `${replacedPrefix(undo)}.earlier`];
+  const notes: string[] = [];
+  for (const database of databasesOf(selection))
+    for (const name of (await namesIn(client.db(database))).filter((each) =>
+      /\.(refused|waiting)$/.test(each),
+    )) {
+      const kept = name.replace(from, to);
+      if (!kept.startsWith(to)) continue;
+      if (kept !== name)
+        await write(client.db('admin'), {
+          renameCollection: `${database}.${name}`,
+          to: `${database}.${kept}`,
+        });
+      notes.push(
+        `the writes that did not fit during the earlier swap are in ${database}.${kept}, as long as this restore can be undone`,
+      );
+    }
+  return notes;
 }
 
 /** Drops the collections that `job` has replaced. After an unfinished swap they may be the only ones, so they stay. */
@@ -121,11 +192,12 @@ export async function dropReplaced(
   selection: readonly string[],
   advance: () => void,
 ): Promise<string> {
-  const journal = journalOfReplacement(client, job, selection);
-  const { name, databases } = journal.attempt;
+  const journal = await journalOfReplacement(client, job, selection);
+  const name = replacedPrefix(job);
   const head = await journal.head();
   if (head !== null && head.done !== head.steps) return `kept ${name}, because its swap is unfinished`;
-  // The journal is in the first database, and goes last.
-  for (const database of databases.toReversed()) await dropAll(client.db(database), name, advance);
+  for (const database of journal.attempt.databases) await dropAll(client.db(database), `${name}.`, advance);
+  await journal.erase();
+  await dropEmptyJournals(client);
   return `dropped ${name}`;
 }

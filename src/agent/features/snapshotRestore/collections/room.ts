@@ -11,7 +11,9 @@ import {
   totalSize,
 } from '../../../../protocol/copySpace.ts';
 import { sizeOfCollection } from '../../../core/database/replicaSetSpace.ts';
-import type { Part } from './routing.ts';
+import type { Chunks, Part } from './routing.ts';
+
+export type Measured = Omit<Part, 'chunks'> & { readonly chunks?: Pick<Chunks, 'key'> | undefined };
 
 /** A replica set that gets copies. */
 interface Destination {
@@ -45,7 +47,7 @@ export async function readSeeds(
  * shard. A share of 0 means that the shard may get data, from the balancer or because the database does not exist yet.
  */
 function sharesOf(
-  { chunks }: Part,
+  { chunks }: Measured,
   primary: string | undefined,
   shards: readonly string[],
 ): [string, number][] {
@@ -59,7 +61,7 @@ function sharesOf(
  * How often the documents are written. Buckets that cannot be renamed are copied again. A swap also moves the replaced ones,
  * which are assumed to be as large.
  */
-function writesOf({ original }: Part, { isCluster, replaces }: Measuring): number {
+function writesOf({ original }: Measured, { isCluster, replaces }: Measuring): number {
   if (original.type !== 'timeseries') return 1;
   if (replaces) return 3;
   return isCluster ? 2 : 1;
@@ -68,7 +70,7 @@ function writesOf({ original }: Part, { isCluster, replaces }: Measuring): numbe
 /** Measures the recovered collections. The result has the keys of `readSeeds`. */
 export async function destinationsOf(
   measuring: Measuring,
-  parts: readonly Part[],
+  parts: readonly Measured[],
 ): Promise<ReadonlyMap<string, Destination>> {
   const { scratch, live, isCluster, advance } = measuring;
   const seeds = await readSeeds(live, isCluster);

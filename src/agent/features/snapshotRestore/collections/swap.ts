@@ -1,26 +1,31 @@
 /**
- * Puts a copy in the place of a live collection, and keeps that collection for an undo. MongoDB cannot exchange two names at
- * once, so the name is unused for a moment. An application's insert then creates a new collection, whose documents are carried over.
+ * Swaps what no single rename can replace: time series, views, and a name that changes its kind. It also finishes the swaps of 0.6.0.
+ * The name can be unused for a moment. An application's insert then creates a new collection, whose documents are carried over.
  */
 import { type Document, UUID } from 'mongodb';
 import { formatCount } from '../../../../base/units.ts';
-import { eachDocument, sizeOf } from '../../../../collections/cursor.ts';
+import { sizeOf } from '../../../../collections/cursor.ts';
+import { differingFields, TTL } from '../../../../collections/options.ts';
 import { canonical } from '../../../../collections/rawDocument.ts';
 import { copyOf, definitionOf, shardingOf } from './commands.ts';
-import { type Definition, jobOf, replacedPrefix, type Step, stepOf } from './journal.ts';
+import { recordChecksum } from './copyChecks.ts';
+import { type Definition, keptPrefix, type Step, stepOf } from './journal.ts';
 import { drop, find, isRefusal, type Listed, permanentFailure, seriesOptionsOf, write } from './live.ts';
+import { withLock } from './locks.ts';
+import { hasSameKey, lostDefinitions } from './losses.ts';
 import { batchesOf, insertAll, keepAll, moveBuckets } from './move.ts';
 import { isSameView, place, renameCommand, storedAt, type Task } from './place.ts';
+import { setZones, zonesOf } from './zones.ts';
 
 /** How often a view or a time series collection is created again after an application's insert has taken its name. */
 const CREATE_ATTEMPTS = 20;
+/** 31 years. MongoDB can refuse a TTL that reaches back beyond 1970. */
+const SUSPENDED_TTL = 1e9;
 const REFUSE_ALL = { $expr: false };
 /** For the command that frees a name. The next one waits for a majority. */
 const AT_ONCE = { writeConcern: { w: 1 } };
 
-type Note = (text: string) => unknown;
-
-const keptName = ({ journal, index }: Task): string => `${replacedPrefix(jobOf(journal.attempt))}.${index}`;
+export const keptName = ({ journal, index }: Task): string => `${keptPrefix(journal.attempt)}.${index}`;
 /** Holds the writes from the moment of the swap until a new time series collection exists. */
 const waitingName = (task: Task): string => `${keptName(task)}.waiting`;
 /** Holds those that the restored collection refuses. */
@@ -41,25 +46,57 @@ async function undoOf(task: Task): Promise<Step> {
   const { kind, uuid, options } = live;
   if (kind === 'view') return stepOf('createView', step.to, { definition: { options, indexes: [] } });
   const copy = keptName(task);
-  if (!options.has('timeseries')) return stepOf('rename', step.to, { copy, uuid });
-  const buckets = copyOf(db, live);
-  const definition = await definitionOf(buckets, seriesOptionsOf(options), await shardingOf(buckets));
-  return stepOf('refill', step.to, { copy, definition });
+  const [stored, isSeries] = [copyOf(db, live), options.has('timeseries')];
+  const definition = await definitionOf(
+    stored,
+    isSeries ? seriesOptionsOf(options) : options,
+    await shardingOf(stored),
+  );
+  return stepOf(isSeries ? 'refill' : 'rename', step.to, { copy, definition, ...(!isSeries && { uuid }) });
 }
 
-/** Frees the task's name, unless that has been done. Returns the step that undoes it. */
+/** Sets the definition's TTLs, with `atLeast` seconds. */
+export async function setExpiry(
+  { db, waiting }: Task,
+  name: string,
+  { options, indexes }: Definition,
+  atLeast = 0,
+): Promise<void> {
+  for (const fields of [options, ...indexes].filter((each) => each.has(TTL))) {
+    const ttl = { [TTL]: Number(fields.get(TTL)) < atLeast ? atLeast : fields.get(TTL) };
+    const change = fields === options ? ttl : { index: { name: fields.get('name'), ...ttl } };
+    await withLock(db, { collMod: name, ...change }, waiting);
+  }
+}
+
+/** Returns false if the view must be dropped instead, because of its collation or a cycle with another old view. */
+async function redefineView({ db, name, step, waiting }: Task, live: Listed): Promise<boolean> {
+  const { options } = step.definition;
+  if (step.action !== 'createView' || differingFields(live.options, options).includes('collation'))
+    return false;
+  const command = { collMod: name, viewOn: options.get('viewOn'), pipeline: options.get('pipeline') ?? [] };
+  return withLock(db, command, waiting).then(
+    () => true,
+    (error: unknown) => !isRefusal(error) && Promise.reject(error),
+  );
+}
+
+/** Frees the task's name, unless that has been done or is not needed. Returns the step that undoes it. */
 export async function setAside(task: Task): Promise<Step> {
   const { journal, index, step, db, name } = task;
   const undo = await journal.undoStep(index, () => undoOf(task));
   const live = await storedAt(task);
   if (live === null || (live.uuid !== '' && live.uuid === step.uuid)) return undo;
-  if (undo.action === 'createView' && live.kind === 'view' && !isSameView(live, step.definition))
+  if (
+    undo.action === 'createView' &&
+    live.kind === 'view' &&
+    !isSameView(live, step.definition) &&
+    !(await redefineView(task, live))
+  )
     await drop(db, name);
   if (undo.action === 'rename' && live.uuid === undo.uuid) {
     const source = { ...undo, copy: name };
-    await db.client
-      .db('admin')
-      .command({ ...renameCommand({ step: source, db, name: undo.copy }), ...AT_ONCE });
+    await withLock(db.client.db('admin'), renameCommand({ step: source, db, name: undo.copy }), task.waiting);
   }
   if (undo.action === 'refill' && live.options.has('timeseries')) {
     await moveBuckets(copyOf(db, live), undo.copy, async (batch) => {
@@ -113,36 +150,36 @@ async function takeName(task: Task, attempts = CREATE_ATTEMPTS): Promise<void> {
   }
 }
 
-/** Zones belong to the cluster's layout, so the restored collection gets those of the replaced one. */
-async function copyZones({ step, db }: Task, undo: Step, note: Note): Promise<void> {
-  const kept = { db, name: undo.copy };
-  const filter = { ns: `${db.databaseName}.${kept.name}` };
-  for await (const zone of eachDocument(db.client.db('config'), { find: 'tags', filter })) {
-    if (canonical((await shardingOf(kept))?.key) !== canonical(step.definition.sharding?.key))
-      return void note(`${step.to} has no zones, because the replaced collection had another shard key`);
-    const range = zone.fields();
-    const command = {
-      updateZoneKeyRange: step.to,
-      min: range.get('min'),
-      max: range.get('max'),
-      zone: range.get('tag'),
-    };
-    await db.admin().command(command);
-  }
-}
-
-export async function swap(task: Task, note: Note): Promise<void> {
+export async function swap(task: Task): Promise<void> {
   const { step, db, name } = task;
   const undo = await setAside(task);
   await takeName(task);
-  if (step.action !== 'rename' && (await find(db, waitingName(task))) !== null) {
+  if (step.action === 'rename') await setExpiry(task, name, step.definition);
+  else if ((await find(db, waitingName(task))) !== null) {
     await carryOver(task, waitingName(task), name);
     await drop(db, waitingName(task));
   }
-  if (undo.action === 'rename' && step.definition.sharding) await copyZones(task, undo, note);
+  if (undo.action === 'rename' && undo.uuid !== step.uuid) {
+    await setExpiry(task, undo.copy, undo.definition, SUSPENDED_TTL);
+    const sharding = await shardingOf({ db, name: undo.copy });
+    if (sharding && hasSameKey(step.definition, { ...undo.definition, sharding }))
+      await setZones(db, name, await zonesOf(db, undo.copy));
+  }
+  if (task.journal.attempt.isInAdmin) await recordChecksum(task, undo);
+}
+
+/** What the user should know about a finished step. */
+export async function swapNotes(task: Task): Promise<readonly string[]> {
+  const { journal, index, step, db, name } = task;
+  const undo = await journal.recordedUndoStep(index);
+  if (undo === undefined || step.action === 'remove') return [];
+  const notes = [...lostDefinitions(step, undo.definition), ...(step.notes ?? [])];
+  if (undo.definition.sharding && (await zonesOf(db, undo.copy)).length > (await zonesOf(db, name)).length)
+    notes.push(`${step.to} has no zones, because the replaced collection had another shard key`);
   const refused = await db.collection(refusedName(task)).countDocuments();
   if (refused > 0)
-    note(
+    notes.push(
       `${formatCount(refused, 'document')} written during the swap did not fit into ${step.to}, for example because of a duplicate key; see ${db.databaseName}.${refusedName(task)}`,
     );
+  return notes;
 }

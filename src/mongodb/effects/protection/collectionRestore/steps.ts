@@ -54,6 +54,10 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | Set
     startRecovery(work, member, requestIdOf(request.uid), async () => {
       const names = namesOf(request);
       const router = await routerAccess(work);
+      const choices = {
+        ...(request.skipChecks && { skipChecks: true }),
+        ...(request.previousData === 'Discard' && { discards: true }),
+      };
       if (request.replaced !== undefined) {
         const { action, by } = request.replaced;
         return {
@@ -62,6 +66,7 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | Set
           by: requestIdOf(by),
           restore: request.name,
           from: names.from,
+          ...choices,
           ...(router && { cluster: { router } }),
         };
       }
@@ -81,7 +86,7 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | Set
         source: await recoverySource(work, source, own),
         ...replayTargetOf(source, request, views(work.state, work.reading)),
         to: names.to,
-        ...(request.skipChecks && { skipChecks: true }),
+        ...choices,
         restore: request.name,
         ...(names.from.some(isWholeDatabase) && { users: userRules(work, request, source) }),
         ...(request.replaces && { replace: { keepsExpiry: !request.pauseExpiry } }),

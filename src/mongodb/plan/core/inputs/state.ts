@@ -17,6 +17,7 @@ import type { BackupState, EarlierData } from '../../protection/backup/types.ts'
 import type {
   CollectionRestoreState,
   ReplacedCollections,
+  Swap,
 } from '../../protection/collectionRestore/types.ts';
 import type { ProofState } from '../../protection/proof/types.ts';
 import type { RehearsalState } from '../../protection/rehearsal/types.ts';
@@ -296,6 +297,7 @@ export interface State extends ExposureState {
   readonly clients?: ClientState;
   readonly collectionRestore?: CollectionRestoreState;
   readonly replacedCollections?: readonly ReplacedCollections[];
+  readonly swaps?: readonly Swap[];
   readonly rehearsal?: RehearsalState;
   readonly proofs?: ProofState;
   /** Present if the replica set existed before the database. */

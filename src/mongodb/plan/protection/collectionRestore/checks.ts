@@ -44,6 +44,11 @@ const canRun = ({ member, facts }: MemberView, request: CollectionRequest): bool
   (isOneCollection(namesOf(request)) || supports(facts, 'severalCollections')) &&
   !isRouter(member) &&
   supports(facts, member.role === 'replicaSet' ? 'recoveryJobs' : 'shardedSnapshots');
+
+/** If one agent has them, only such agents get the job, because an older one would not find their journal. */
+export const hasAtomicSwaps = ({ all }: PlannerInput): boolean =>
+  all.some(({ member, facts }) => !isRouter(member) && supports(facts, 'atomicSwaps'));
+
 /** Checked at admission, and again until the restore begins. */
 export function collectionProblems(
   input: PlannerInput,
@@ -144,11 +149,14 @@ export function chooseMember(
   // A swap that has begun needs no temporary mongod either.
   const { active } = input.state.collectionRestore ?? {};
   const needsRoom = request.replaced === undefined && !(active?.uid === request.uid && active.swapping);
+  const needsAtomicSwaps =
+    (request.replaces || request.replaced) && (active?.isAtomic || hasAtomicSwaps(input));
   const isCramped = (view: MemberView): number => Number(!fitsWholeSnapshot(source, view));
   return (
     untried.find((view) => reportOf(view, request.uid) !== undefined) ??
     untried
       .filter((view) => canRun(view, request) && isHealthy(view, all))
+      .filter(({ facts }) => !needsAtomicSwaps || supports(facts, 'atomicSwaps'))
       .filter((view) => !needsRoom || hasRoom(view))
       .sort((a, b) => isPrimary(a) - isPrimary(b) || isCramped(a) - isCramped(b))[0]
   );

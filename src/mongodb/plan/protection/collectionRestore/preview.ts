@@ -3,11 +3,12 @@
 import type { PlannedSteps } from '../../../../api/preview.ts';
 import { formatDuration, formatList } from '../../../../base/units.ts';
 import { isOneCollection, isWholeDatabase, newNameOf } from '../../../../model/kinds/restoreNames.ts';
+import type { SwapRisk } from '../../../../protocol/copySpace.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
 import { describeUndo } from '../restore/outcome.ts';
 import { describeSource, formatTime } from '../restore/source.ts';
-import { chooseMember, namesOf, sourceOf } from './checks.ts';
+import { chooseMember, hasAtomicSwaps, namesOf, sourceOf } from './checks.ts';
 import { replacedBy } from './replaced.ts';
 import { type CollectionSizes, downloadNotes } from './space.ts';
 import { COPYING, PREPARING, SWAPPING } from './status.ts';
@@ -41,20 +42,47 @@ function copySteps(input: PlannerInput, request: CollectionRequest, sizes: Colle
   return request.users === 'Only' ? steps.slice(0, 1) : steps;
 }
 
-function swapStep({ desired }: PlannerInput, { namespaces, replaced }: CollectionRequest): Step {
+function swapStep(input: PlannerInput, { namespaces, replaced, previousData }: CollectionRequest): Step {
+  const isAtomic = hasAtomicSwaps(input);
+  const keeping = isAtomic
+    ? `copy the current ${formatList(namespaces)} to belay.replaced.* for an undo, which needs their disk space once more`
+    : `set ${formatList(namespaces)} aside as belay.replaced.*`;
   const details = [
-    `set ${formatList(namespaces)} aside as belay.replaced.*, and rename ${replaced ? 'the earlier collections' : 'the copies'} one after the other`,
+    ...(previousData === 'Discard' ? [] : [keeping]),
+    `rename ${replaced ? 'the earlier collections' : 'the copies'} one after the other`,
     'the swap is not atomic across collections',
     'cursors and change streams on them end',
+    'indexes and validators that were added later are lost',
     'time series are moved bucket by bucket, and are incomplete meanwhile',
   ];
   return {
     verb: SWAPPING,
-    targets: [desired.name],
+    targets: [input.desired.name],
     detail: details.join('; '),
-    impact: 'for a moment, each collection looks empty and writes to it can fail',
+    impact: isAtomic
+      ? 'operations on each collection can fail, or wait for its open transactions'
+      : 'until the agents are upgraded, each collection looks empty in between, and an upsert starts a counter again',
     effect: 'Other',
   };
+}
+
+/** The backup is not open yet, so `risks` are those of the current collections. */
+export function swapWarnings(
+  { pauseExpiry, replaced }: CollectionRequest,
+  risks: readonly SwapRisk[],
+): readonly string[] {
+  const listOf = (wanted: SwapRisk['kind']): string =>
+    formatList([...new Set(risks.flatMap(({ kind, subject }) => (kind === wanted ? subject : [])))]);
+  const [series, ttls, constraints] = [listOf('timeSeries'), listOf('ttl'), listOf('constraint')];
+  return [
+    series &&
+      `no rename can replace the time series ${series}, so readers see only some measurements, or none, until the swap ends`,
+    ttls &&
+      !pauseExpiry &&
+      `a TTL deletes the expired documents of ${ttls} right after the swap${replaced ? '' : '; to keep them, set pauseExpiry (--pause-expiry)'}`,
+    constraints &&
+      `${constraints} will be lost if added after the restored time; the result names each lost index and validator`,
+  ].flatMap((warning) => warning || []);
 }
 
 const usersStep = ({ desired }: PlannerInput, { namespaces }: CollectionRequest): Step => ({

@@ -23,6 +23,7 @@ import {
   chooseMember,
   collectionProblems,
   databaseObstacle,
+  hasAtomicSwaps,
   NO_MEMBER,
   reportOf,
   requestIdOf,
@@ -32,6 +33,7 @@ import { hasFoundDamage, withNextStorage } from './fallback.ts';
 import { omissionNotes } from './omissions.ts';
 import { replacedBy, requestsOf, withExpired, withResult } from './replaced.ts';
 import { downloadedNotes, fallbackNotes } from './space.ts';
+import { recordedSwaps } from './swaps.ts';
 import type {
   ActiveCollectionRestore,
   CollectionRequest,
@@ -42,6 +44,7 @@ import type {
 /** After this, another member takes the job over from an agent that is not connected. */
 const SILENCE_LIMIT: Millis = MINUTE;
 const WAIT_LIMIT: Millis = 30 * MINUTE;
+const ENDED_STREAMS = 'change streams on these collections have ended, so reload their consumers';
 
 type Outcome = Omit<RestoreOutcome, 'at'>;
 
@@ -81,7 +84,12 @@ function success({ state }: PlannerInput, request: CollectionRequest, report: Re
   const origin = source === null ? before : `, from ${describeSource(source, request)}`;
   return {
     state: 'Succeeded',
-    message: [message + origin, ...downloadedNotes(source, report), ...warnings].join('; '),
+    message: [
+      message + origin,
+      ...downloadedNotes(source, report),
+      ...warnings,
+      ...(report.swap ? [ENDED_STREAMS] : []),
+    ].join('; '),
   };
 }
 
@@ -175,7 +183,8 @@ function begin(input: PlannerInput, request: CollectionRequest): ActiveCollectio
       `expired: it could not start within ${formatDuration(startWithinMillis)}${reason ? ` (${reason})` : ''}`,
     );
   if (reason !== null) return null;
-  return reassign(input, request, { uid, startedAt: now, member: null, attempts: 0, failures: {} });
+  const kind = request.replaces && hasAtomicSwaps(input) && { isAtomic: true as const };
+  return reassign(input, request, { ...kind, uid, startedAt: now, member: null, attempts: 0, failures: {} });
 }
 
 /** Remembers that the swap has begun, because the job's report goes with its agent. */
@@ -209,8 +218,10 @@ export function trackCollectionRestores(input: PlannerInput): State {
   }
   const sameJob =
     current.active?.uid === queue?.active?.uid && current.active?.member === queue?.active?.member;
+  const swaps = recordedSwaps(input);
   const next = {
     ...state,
+    ...(swaps.length > 0 && { swaps }),
     retries: state.retries.filter(({ action }) => sameJob || action !== 'restoreCollection'),
     ...(requests.length > 0 && { collectionRestore: current }),
     ...(replaced.length > 0 && { replacedCollections: withExpired(input, replaced) }),

@@ -113,8 +113,12 @@ export function copyWarnings(
   source: RestoreSource | null,
   view: MemberView | undefined,
   { files = [], copies = [], replayBytes = 0 }: CollectionSizes,
+  copiesOfEach = 1,
 ): readonly string[] {
-  const size = totalSize(copies.map((answer) => answer.size));
+  const size = totalSize(
+    copies.map((answer) => answer.size),
+    copiesOfEach,
+  );
   const ownHost = view && memberHost(view.member);
   const isWhole = wholeSnapshotReason(input, source, view) !== null;
   const download =

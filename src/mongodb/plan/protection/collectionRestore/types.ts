@@ -1,6 +1,7 @@
 /** A Restore that adds or replaces collections in the running database, or its undo. It stops no member, so it takes no lock. */
 
 import type { Millis } from '../../../../base/units.ts';
+import type { SwapPeriod } from '../../../../protocol/recovery.ts';
 import type { JobQueue, JobRecord } from '../../core/jobRecord.ts';
 import type { EndedRestore, RestoreRequest, SkippedSource, SourceStatus } from '../restore/types.ts';
 
@@ -25,6 +26,12 @@ export interface ReplacedCollections extends Pick<RestoreRequest, 'uid' | 'name'
   readonly dropAt?: Millis;
 }
 
+export interface Swap extends SwapPeriod {
+  /** The name of the Restore. */
+  readonly restore: string;
+  readonly namespaces: readonly string[];
+}
+
 export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> {
   readonly uid: string;
   readonly startedAt: Millis;
@@ -34,6 +41,8 @@ export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> 
   readonly waitingSince?: Millis;
   /** The job has begun to swap the collections. */
   readonly swapping?: true;
+  /** Only an agent with the feature `atomicSwaps` may continue it. */
+  readonly isAtomic?: true;
   /** The source with which the job was last sent, if several storages have the data. */
   readonly source?: SourceStatus;
   /** The sources in which a job has found damage. */

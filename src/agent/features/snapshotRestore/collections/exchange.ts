@@ -1,0 +1,377 @@
+/**
+ * Replaces ordinary collections so that their names are never free: one `renameCollection` with `dropTarget` each. That drops the
+ * live collection, so it is first copied for an undo. A change stream keeps that copy current, and shows any write to the
+ * prepared copies. Another member can continue at any point.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type MongoClient, UUID } from 'mongodb';
+import { formatPosition } from '../../../../base/oplogPosition.ts';
+import { formatList, type Millis, SECOND } from '../../../../base/units.ts';
+import { sizeOf } from '../../../../collections/cursor.ts';
+import type { Id } from '../../../../collections/ids.ts';
+import { differingFields } from '../../../../collections/options.ts';
+import { unless } from '../../../../driver/command.ts';
+import { type Change, changesBetween, markOplog, type Watched } from './changes.ts';
+import { copyOf, definitionOf, shardingOf } from './commands.ts';
+import { buildIndexes } from './copy.ts';
+import { changedCopy, checkCollection, checkDocuments, copyIn, recordChecksum } from './copyChecks.ts';
+import { passTtlsOn, withoutExpiry } from './expiry.ts';
+import { type Journal, type Step, stepOf } from './journal.ts';
+import { drop, find, isRefusal, type Listed, permanentFailure, REPLACED } from './live.ts';
+import {
+  indexBuilds,
+  LOCK_PAUSE,
+  longTransactions,
+  TRANSACTION_LIMIT,
+  tryWithLock,
+  untilLocked,
+} from './locks.ts';
+import { expiredDocuments, hasSameKey } from './losses.ts';
+import { renameCommand, storedAt, type Task } from './place.ts';
+import { isSelected } from './selection.ts';
+import { keptName, setExpiry } from './swap.ts';
+import { UndoCopy } from './undoCopy.ts';
+import { setZones, zonesOf } from './zones.ts';
+
+/** Long work reads the changes this often, so that its own writes do not push them out of the oplog. */
+const FOLLOW_EVERY: Millis = 3 * SECOND;
+/** A rename may follow a check by this much. */
+const CHECK_AGE: Millis = SECOND;
+/** The swap begins after this many readings of the changes, even if the last one was slow. */
+const MAX_ROUNDS = 10;
+/** With NamespaceExists: the name has another collection than expected. */
+const OUTDATED = [...REPLACED, 48];
+const DISCARD = 'to replace it without an undo, set previousData to Discard (--previous-data discard)';
+
+interface Entry extends Task {
+  step: Step;
+  undo: Step | undefined;
+  undoCopy?: UndoCopy | undefined;
+  /** The collection that the rename drops; null if there is none, and undefined if `swap` has to take the name. */
+  target?: Listed | null | undefined;
+  isRenamed: boolean;
+}
+
+const hasName = async (task: Task): Promise<boolean> =>
+  task.step.action === 'rename' && (await storedAt(task))?.uuid === task.step.uuid;
+
+function copyingOf({ copying }: Task): NonNullable<Task['copying']> {
+  if (copying === undefined) throw permanentFailure('the swap was interrupted');
+  return copying;
+}
+
+export class Exchange {
+  readonly #client: MongoClient;
+  readonly #journal: Journal;
+  /** The tasks that have a copy. */
+  readonly #entries: readonly Entry[];
+  /** By the names of the live collection and of both copies. */
+  readonly #byNamespace: ReadonlyMap<string, Entry>;
+  readonly #watched: Watched;
+  /** Those that must be looked at before the next rename. */
+  readonly #due = new Set<Entry>();
+  readonly #first: Task;
+  #readUntil: bigint | undefined;
+  #readAt: Millis = 0;
+  #hasBegun = false;
+
+  constructor(tasks: readonly [Task, ...Task[]]) {
+    [this.#first] = tasks;
+    this.#journal = this.#first.journal;
+    this.#client = this.#first.db.client;
+    this.#entries = tasks
+      .filter(({ step }) => step.copy !== '')
+      .map((task) => ({ ...task, undo: undefined, isRenamed: false }));
+    this.#byNamespace = new Map(
+      this.#entries.flatMap((entry) =>
+        [entry.name, entry.step.copy, keptName(entry)].map((name) => [
+          `${entry.db.databaseName}.${name}`,
+          entry,
+        ]),
+      ),
+    );
+    const names = new Set(this.#entries.flatMap(({ name, step }) => [name, step.copy]));
+    this.#watched = { databases: this.#journal.attempt.databases, names: [...names] };
+  }
+
+  /** A refusal before the first rename is thrown. Later ones become the `obstacle` of their steps. */
+  async run(): Promise<void> {
+    await this.#load();
+    await this.#orStop(this.#entries, async () => {
+      await this.#prepareDue();
+      if (!this.#hasBegun) await this.#awaitTransactions();
+      await this.#settle();
+      for (const entry of this.#entries) await this.#orStop([entry], () => this.#rename(entry));
+      if (!this.#hasBegun) await this.#markStart();
+      await this.#readChanges();
+      for (const entry of this.#entries) {
+        if (entry.isRenamed)
+          await this.#orStop([entry], () => setExpiry(entry, entry.name, entry.step.definition));
+        if (entry.isRenamed && entry.undoCopy)
+          await recordChecksum(entry, entry.undo!, entry.undoCopy.checksum);
+      }
+    });
+    for (const entry of this.#entries.filter(({ isRenamed }) => isRenamed)) {
+      await passTtlsOn(this.#client, entry.step);
+      await this.#update(entry, { isRenamed: true });
+    }
+    await this.#journal.record({ isExchanged: true });
+  }
+
+  async #load(): Promise<void> {
+    const { readUntil, swapFrom } = (await this.#journal.head()) ?? {};
+    this.#readUntil = readUntil === undefined ? undefined : BigInt(readUntil);
+    for (const entry of this.#entries) {
+      const undo = await this.#journal.recordedUndoStep(entry.index);
+      entry.undo = undo;
+      if (undo?.isBehind && (await find(entry.db, undo.copy))?.uuid === undo.uuid)
+        entry.undoCopy = new UndoCopy(entry.db, undo);
+      entry.isRenamed = swapFrom !== undefined && (await hasName(entry));
+      this.#due.add(entry);
+    }
+    // A sharded cluster may still be running the rename of an earlier member.
+    this.#hasBegun = swapFrom !== undefined;
+  }
+
+  async #orStop(entries: readonly Entry[], work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      if (!isRefusal(error) || !this.#hasBegun) throw error;
+      for (const entry of entries)
+        await this.#update(entry, { obstacle: entry.step.obstacle ?? error.message });
+    }
+  }
+
+  async #update(entry: Entry, change: Partial<Step>): Promise<void> {
+    entry.step = { ...entry.step, ...change };
+    await this.#journal.updateStep(entry.index, change);
+  }
+
+  /** Builds the indexes, checks the copies, and copies the live collections, each for all entries in turn. */
+  async #prepareDue(): Promise<void> {
+    const due = [...this.#due];
+    this.#due.clear();
+    const forEach = async (work: (entry: Entry) => Promise<void>): Promise<void> => {
+      for (const entry of due) {
+        if (!entry.isRenamed && entry.step.obstacle === undefined)
+          await this.#orStop([entry], () => work(entry));
+        await this.#keepUp();
+      }
+    };
+    await forEach(async (entry) => {
+      const { db, step } = entry;
+      await checkCollection(entry).catch(async (error: unknown) => {
+        if (!(await hasName(entry))) throw error;
+      });
+      if (!step.isChecked && step.action === 'rename')
+        await buildIndexes(
+          { ...copyingOf(entry), label: ` of ${step.to}` },
+          copyIn(db, step),
+          withoutExpiry(step.definition),
+        );
+    });
+    if (this.#readUntil === undefined) await this.#saveProgress(await markOplog(this.#client));
+    await forEach((entry) => this.#check(entry));
+    await forEach((entry) => this.#keepTarget(entry));
+  }
+
+  async #check(entry: Entry): Promise<void> {
+    if (entry.step.isChecked) return;
+    copyingOf(entry).context.progress('indexes', 0, 0, `checking the data for ${entry.step.to}`);
+    await checkDocuments(entry, () => this.#keepUp());
+    const notes = await expiredDocuments(entry.db, entry.step);
+    await this.#update(entry, { isChecked: !this.#due.has(entry), notes });
+  }
+
+  /** Finds what has the name now, and records how an undo returns it. */
+  async #keepTarget(entry: Entry): Promise<void> {
+    const { db, step } = entry;
+    if (step.action !== 'rename') return;
+    const live = await storedAt(entry);
+    if (live?.uuid === step.uuid) {
+      entry.isRenamed = true;
+      return;
+    }
+    entry.target = live === null || live.kind === 'collection' ? live : undefined;
+    if (entry.target) entry.undo = await this.#describe(entry, entry.target);
+    else {
+      if (entry.undo?.copy) await drop(db, entry.undo.copy);
+      entry.undoCopy = undefined;
+      entry.undo = live === null ? stepOf('remove', step.to) : undefined;
+    }
+    await this.#journal.setUndoStep(entry.index, entry.undo);
+  }
+
+  /** Copies the live collection, unless an earlier copy still fits it. */
+  async #describe(entry: Entry, live: Listed): Promise<Step> {
+    const source = copyOf(entry.db, live);
+    const definition = await definitionOf(source, live.options, await shardingOf(source));
+    const undo = stepOf('rename', entry.step.to, { definition, original: live.uuid });
+    if (this.#journal.attempt.discards) return undo;
+    const earlier = entry.undoCopy?.step;
+    const fits =
+      earlier?.original === live.uuid &&
+      differingFields(earlier.definition.options, definition.options).length === 0 &&
+      hasSameKey(earlier.definition, definition) &&
+      (await find(entry.db, earlier.copy))?.uuid === earlier.uuid;
+    if (fits) return { ...earlier, definition };
+    return this.#copy(entry, live, { ...undo, copy: keptName(entry), isBehind: true }).catch(
+      (error: unknown) => {
+        throw isRefusal(error)
+          ? permanentFailure(`cannot keep ${undo.to} for an undo: ${error.message}; ${DISCARD}`)
+          : error;
+      },
+    );
+  }
+
+  async #copy(entry: Entry, live: Listed, undo: Step): Promise<Step> {
+    const { context, guard } = copyingOf(entry);
+    const { db, name } = entry;
+    const show = (activity = `copying the current ${undo.to} for an undo`): void =>
+      context.progress('copy', 0, 0, activity);
+    show();
+    await this.#journal.confirm();
+    await guard?.admitLive(this.#client, undo.to, undo.definition);
+    const copy = await UndoCopy.create(copyOf(db, live), undo);
+    entry.undoCopy = copy;
+    if (undo.definition.sharding) await setZones(db, undo.copy, await zonesOf(db, name));
+    for (let from: Id | null | undefined; from !== null; await this.#keepUp())
+      from = await copy.fill(from, async (batch) => {
+        await guard?.pace(sizeOf(batch), show);
+        entry.advance();
+        show();
+        return !this.#isOlderThan(FOLLOW_EVERY);
+      });
+    return copy.step;
+  }
+
+  #isOlderThan(age: Millis): boolean {
+    return performance.now() - this.#readAt > age;
+  }
+
+  async #keepUp(): Promise<void> {
+    this.#first.advance();
+    if (this.#readUntil !== undefined && this.#isOlderThan(FOLLOW_EVERY)) await this.#readChanges();
+  }
+
+  async #saveProgress(readUntil: bigint): Promise<void> {
+    await this.#journal.record({ readUntil: String(readUntil) });
+    [this.#readUntil, this.#readAt] = [readUntil, performance.now()];
+  }
+
+  async #readChanges(): Promise<void> {
+    const now = await markOplog(this.#client);
+    for await (const batch of changesBetween(this.#client, this.#watched, this.#readUntil! + 1n, now)) {
+      await this.#journal.confirm();
+      for (const [entry, changes] of Map.groupBy(batch, ({ namespace }) => this.#byNamespace.get(namespace)))
+        if (entry !== undefined) await this.#follow(entry, changes);
+      this.#first.advance();
+    }
+    await this.#saveProgress(now);
+  }
+
+  async #follow(entry: Entry, changes: readonly Change[]): Promise<void> {
+    const { db, step, undoCopy } = entry;
+    await undoCopy?.apply(
+      changes.flatMap(({ uuid, write }) => (write && uuid === undoCopy.step.original ? write : [])),
+    );
+    const ofCopy = changes.filter(
+      ({ namespace, type }) => namespace === `${db.databaseName}.${step.copy}` && type !== 'rename',
+    );
+    const isWritten = entry.checksDocuments && step.hasChecksum && ofCopy.some(({ write }) => write);
+    if (entry.isRenamed) {
+      if (isWritten)
+        await this.#update(entry, {
+          obstacle: changedCopy(step, 'it got a write at the moment of the swap, and is in use').message,
+        });
+      return;
+    }
+    // Its writes under another name were not read.
+    if (changes.some(({ type, namespace }) => type === 'rename' && namespace === step.to)) {
+      entry.undoCopy = undefined;
+      await this.#journal.setUndoStep(entry.index, undefined);
+    }
+    if (isWritten || ofCopy.some(({ write }) => !write)) await this.#update(entry, { isChecked: false });
+    if (isWritten || changes.some(({ write }) => !write)) this.#due.add(entry);
+  }
+
+  /** One of them could hold up a later rename, and leave the collections half swapped meanwhile. */
+  async #awaitTransactions(): Promise<void> {
+    let open = await longTransactions(this.#client);
+    for (const end = performance.now() + TRANSACTION_LIMIT; open.length > 0 && performance.now() < end; ) {
+      this.#first.waiting(`waiting for ${formatList(open)}`);
+      await sleep(LOCK_PAUSE);
+      await this.#keepUp();
+      open = (await longTransactions(this.#client)).filter((each) => open.includes(each));
+    }
+  }
+
+  /** MongoDB renames no collection during an index build. Each sighting counts as progress. */
+  async #awaitIndexBuilds(): Promise<void> {
+    for (const { replaces = [] } = this.#journal.attempt; ; await this.#keepUp()) {
+      const building = (await indexBuilds(this.#client)).find((namespace) => isSelected(replaces, namespace));
+      if (building === undefined) return;
+      this.#first.waiting(`waiting for an index build on ${building}; dropping that index ends it`);
+      await sleep(SECOND);
+    }
+  }
+
+  /** Returns when all copies are checked and current. */
+  async #settle(): Promise<void> {
+    for (let round = 1; ; round++) {
+      await this.#prepareDue();
+      await this.#awaitIndexBuilds();
+      const start = performance.now();
+      await this.#readChanges();
+      const [changing] = this.#due;
+      if (changing === undefined && (round >= MAX_ROUNDS || performance.now() - start < FOLLOW_EVERY)) return;
+      if (round > 2 * MAX_ROUNDS)
+        throw permanentFailure(
+          `an application keeps changing the definition of ${changing?.step.to}; stop that, and try again`,
+        );
+    }
+  }
+
+  /** From here on, a cancelled job finishes the swap. */
+  #markStart(): Promise<void> {
+    return this.#journal.record({ swapFrom: formatPosition(this.#readUntil! + 1n) });
+  }
+
+  #rename(entry: Entry): Promise<void> {
+    const isPending = (): boolean =>
+      !entry.isRenamed && entry.target !== undefined && entry.step.obstacle === undefined;
+    return untilLocked(this.#client, entry.waiting, async () => {
+      if (isPending() && (this.#due.size > 0 || this.#isOlderThan(CHECK_AGE))) await this.#settle();
+      if (!isPending()) return true;
+      if (!this.#hasBegun) await this.#markStart();
+      entry.swapping();
+      entry.isRenamed = await this.#tryRename(entry);
+      this.#hasBegun ||= entry.isRenamed;
+      if (!this.#hasBegun) await this.#journal.confirm({ $unset: { swapFrom: 1 } });
+      return entry.isRenamed;
+    });
+  }
+
+  /** Zones belong to the cluster's layout, so the copy gets those of the target. MongoDB drops no target that has zones. */
+  async #tryRename(entry: Entry): Promise<boolean> {
+    const { db, name, step, target, undo } = entry;
+    const zones = undo?.definition.sharding ? await zonesOf(db, undo.copy || name) : [];
+    if (zones.length > 0 && hasSameKey(step.definition, undo!.definition))
+      await setZones(db, step.copy, zones);
+    if (zones.length > 0) await setZones(db, name, []);
+    const command = { ...renameCommand(entry), ...(target && { dropTarget: new UUID(target.uuid) }) };
+    const keepZones = async (): Promise<false> => {
+      if (zones.length > 0) await setZones(db, name, zones);
+      return false;
+    };
+    try {
+      const isDone = await unless(OUTDATED, tryWithLock(this.#client.db('admin'), command, entry.waiting));
+      if (isDone === null) this.#due.add(entry);
+      return isDone || (await hasName(entry)) || (await keepZones());
+    } catch (error) {
+      if (isRefusal(error)) await keepZones();
+      throw error;
+    }
+  }
+}
