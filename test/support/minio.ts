@@ -3,7 +3,6 @@ import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, writeFileSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -100,7 +99,8 @@ export async function startMinio() {
       admin.destroy();
       if (kill()) await once(child, 'exit');
       process.off('exit', kill);
-      await rm(directory, { recursive: true, force: true });
+      // Node's own deletion takes many minutes for weeks of versions.
+      await promisify(execFile)('rm', ['-rf', directory]);
     },
   };
 }

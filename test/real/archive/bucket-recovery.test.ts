@@ -182,7 +182,11 @@ afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 test('the check finds what the keys can delete, and Belay locks only its own files', async () => {
   expect(unlocked).toMatchObject({ versioning: 'Enabled', keysCanDelete: true });
   expect(unlocked.lock).toBeUndefined();
-  expect(locked).toMatchObject({ lock: { mode: 'COMPLIANCE', days: 37 }, keysCanDelete: false });
+  expect(locked).toMatchObject({
+    lock: { mode: 'COMPLIANCE', days: 37 },
+    keysCanDelete: false,
+    changesDates: true,
+  });
   expect(Math.round((Date.parse(locked.protectedUntil!) - Date.now()) / DAY)).toBe(37);
   const foreign = await s3Client(s3.storage()).headObject({ Bucket, Key: 'foreign' });
   expect(foreign.ObjectLockRetainUntilDate).toEqual(FOREIGN_LOCK);
