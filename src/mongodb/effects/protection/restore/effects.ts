@@ -1,4 +1,4 @@
-import { asBelayError, BelayError, check } from '../../../../base/error.ts';
+import { BelayError, check } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import { namedSource } from '../../../../model/kinds/dataSource.ts';
 import { parseDirectory } from '../../../../protocol/backupDirectory.ts';
@@ -17,6 +17,7 @@ import { createBackup } from '../backup/catalog/laterBackups.ts';
 import { checkBackup, METHOD_STAGE_EFFECTS } from '../methods.ts';
 import { DATA_EFFECTS } from './dataEffects.ts';
 import { cloneSpec, isRestoreOpen } from './objects.ts';
+import { findOwnData } from './ownData.ts';
 import { checkResult, restoreSettings } from './settingsEffects.ts';
 import { inputOf, NOT_RESTORABLE, setWriteBlock, stage } from './stage.ts';
 
@@ -44,20 +45,6 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep | OwnDataStep> = {
     setBalancer(work, via, balancer?.enabled ?? true, balancer?.autoMerge),
   ),
 };
-
-async function findOwnData(work: Work): Promise<Effect> {
-  const { ownData } = work.desired;
-  check(ownData !== undefined && work.findOwnData !== undefined, 'restore', 'no storage can be searched');
-  const { storage, pauseExpiry } = ownData;
-  try {
-    const found = await work.findOwnData(work, storage);
-    return done(found === null ? {} : { dataSource: { ...found, ...(pauseExpiry && { pauseExpiry }) } });
-  } catch (error) {
-    // No failure is final, because the storage can change without Belay noticing.
-    const { code, message } = asBelayError(error);
-    return failed(code, message);
-  }
-}
 
 /** Named after the backup prefix: a repeated step finds the same Restore, and pods that start empty again get a new one. */
 async function queueClone(
