@@ -32,6 +32,24 @@ export const namedStorages = (input: Pick<PlannerInput, 'desired'>): readonly st
   ]),
 ];
 
+/** The storage was a destination, and the main storage now has a snapshot of its own. Its faults no longer endanger new writes. */
+export function isGivenUp(input: PlannerInput, storage = ''): boolean {
+  const { desired, observed, state } = input;
+  if (backupState(state).archive?.pruned[storage] === undefined || namedStorages(input).includes(storage))
+    return false;
+  return (observed.backup?.backups ?? []).some(
+    ({ status }) => status.continuous && status.storage === desired.backup?.storage,
+  );
+}
+
+/** The input without the backups on such storages. */
+export const withoutGivenUp = perObject((input: PlannerInput): PlannerInput => {
+  const { backup } = input.observed;
+  const backups = backup?.backups.filter(({ status }) => !isGivenUp(input, status.storage)) ?? [];
+  if (backup === undefined || backups.length === backup.backups.length) return input;
+  return { ...input, observed: { ...input.observed, backup: { ...backup, backups } } };
+});
+
 /** The main storage comes first. It also has the backups on storages that are no destination. */
 export const destinationsOf = perObject((input: PlannerInput): readonly [Destination, ...Destination[]] => {
   const policy = input.desired.backup;

@@ -28,7 +28,7 @@ import { lostRanges, positionSummary, rangeEndOf, restorableRanges } from './cat
 import { readBackSummaries } from './catalog/readBackStatus.ts';
 import { compareEnds, endPointOf, timeOf, timeText, withRange } from './catalog/restorePoints.ts';
 import { suspectWarnings } from './catalog/suspects.ts';
-import { copiesOf, type Destination, destinationsOf } from './destinations.ts';
+import { copiesOf, type Destination, destinationsOf, withoutGivenUp } from './destinations.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { oplogMethod } from './methods.ts';
 import { METHOD_JOBS } from './methodTables.ts';
@@ -166,7 +166,9 @@ export function backupSummary(
       pitr: bestPitrState(input),
       ...(isContinuous(input) && { archive: furthestArchive(input) }),
       ...(copiesOf(input).length > 0 && {
-        destinations: destinationsOf(input).map((each) => destinationSummary(each, proofOf(each))),
+        destinations: destinationsOf(withoutGivenUp(input)).map((each) =>
+          destinationSummary(each, proofOf(each)),
+        ),
       }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
         const lastSuccessful = lastGoodRun(input, name)?.status.restoreTo;

@@ -7,7 +7,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import type { ProblemDraft } from '../../core/problems.ts';
 import { areProofsOff, currentFailures } from '../backup/catalog/proofs.ts';
 import { timeOf } from '../backup/catalog/restorePoints.ts';
-import { namedStorages } from '../backup/destinations.ts';
+import { namedStorages, withoutGivenUp } from '../backup/destinations.ts';
 import type { BackupRequest } from '../backup/types.ts';
 import { firstMember, otherWork } from './checks.ts';
 import { postponementOf, provableSnapshots, setupOf } from './due.ts';
@@ -41,7 +41,7 @@ function findingOf(input: PlannerInput, backup: BackupRequest): Finding {
 
 /** Undefined without a snapshot. A failure stands until a later snapshot has passed. */
 export function proofSummary(input: PlannerInput): ProofSummary | undefined {
-  const snapshots = provableSnapshots(input);
+  const snapshots = provableSnapshots(withoutGivenUp(input));
   const subject = currentFailures(snapshots).at(-1) ?? snapshots.at(-1);
   if (subject === undefined) return undefined;
   const passed = snapshots.findLast(({ status }) => status.proof && status.proof.state !== 'Failed');

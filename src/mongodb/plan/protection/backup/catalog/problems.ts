@@ -10,7 +10,7 @@ import { awaitsClone } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type PlainCode, type ProblemDraft, problem, problemsOf } from '../../../core/problems.ts';
 import { isResharding } from '../agents.ts';
-import { problemsOfEach } from '../destinations.ts';
+import { problemsOfEach, withoutGivenUp } from '../destinations.ts';
 import { oplogMethod, preferredType } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
@@ -43,7 +43,10 @@ type BackupType = BackupRequest['spec']['type'];
 export const catalogProblems = (input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] => [
   ...(input.desired.backup === undefined
     ? []
-    : [...problemsOfEach(input, (each) => unusableBackups(each, isRunning)), ...noBackup(input)]),
+    : [
+        ...problemsOfEach(withoutGivenUp(input), (each) => unusableBackups(each, isRunning)),
+        ...noBackup(input),
+      ]),
   ...(isRunning
     ? [...problemsOfEach(input, baseProblems), ...cloneOnlyBackup(input), ...failedProofs(input)]
     : []),
@@ -136,7 +139,7 @@ const REPAIR_SETUP = manual(
 );
 
 const failedProofs = (input: PlannerInput): readonly ProblemDraft[] =>
-  currentFailures(goodBackups(input)).map((backup) => {
+  currentFailures(goodBackups(withoutGivenUp(input))).map((backup) => {
     const { storage = '', proof } = backup.status;
     const drill = {
       action: 'RunDrill',
