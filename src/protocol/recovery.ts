@@ -52,6 +52,8 @@ const recoverySource = object({
   oplog: text.regex(/^[0-9a-f]{8,64}$/).exactOptional(),
   /** As in `SnapshotSource`. */
   continuous: flag.exactOptional(),
+  /** The same directory on other storages. Their archives are read where this one is damaged. */
+  otherArchives: list(object({ storage, password: secretText })).exactOptional(),
 });
 export type RecoverySource = z.output<typeof recoverySource>;
 

@@ -59,7 +59,11 @@ export async function requestOf(
 ): Promise<RestoreRequest> {
   const backup = await recheckedBackup(deps, backupKeyOf(namespace, spec));
   const storage = backup && (await deps.store.get(storageKeyOf(backup)));
-  return restoreRequest({ namespace, name, uid: 'new' }, spec, backup, storage);
+  const others =
+    backup?.status?.rangeEndCode === 'SegmentLost'
+      ? await listAll(deps.store, 'Backup', { namespace: backup.metadata.namespace })
+      : [];
+  return restoreRequest({ namespace, name, uid: 'new' }, spec, backup, storage, others);
 }
 
 async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promise<readonly Problem[]> {

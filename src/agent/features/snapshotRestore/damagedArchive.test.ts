@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { BSON, Long, Timestamp } from 'mongodb';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -12,7 +12,7 @@ import { secret } from '../../../base/secret.ts';
 import { SECOND } from '../../../base/units.ts';
 import { oplogDamaged } from '../../../protocol/restoreCause.ts';
 import type { RecoveryFailure } from '../../jobs/context.ts';
-import { savedEntries } from './savedOplog.ts';
+import { saved, savedEntries } from './savedOplog.ts';
 
 const password = secret('password');
 const reader = { signal: new AbortController().signal, progress() {}, retrying() {} };
@@ -92,4 +92,34 @@ test('a missing segment is reported as such, and a damaged key is repaired', asy
   // The archiver has opened the key before.
   await keys.open(files, keyId);
   expect(await restoreTo(12)).toBe(11);
+});
+
+test('two archives that are damaged in different places yield each entry once', async () => {
+  const [first, second, third] = [await save(10, 20), await save(20, 30), await save(30, 40)];
+  const copy = `${directory.path}/copy`;
+  cpSync(`${directory.path}/oplog`, `${copy}/oplog`, { recursive: true });
+  alter(first, 220_000);
+  alter(second.replace(directory.path, copy), 220_000);
+  rmSync(third);
+  const archiveAt = (path: string) => ({ storage: { type: 'filesystem', path }, password }) as const;
+  const own = {
+    ...archiveAt(directory.path),
+    snapshot: '',
+    replicaSet: 'rs',
+    restoreTo: 0,
+    continuous: true,
+  } as const;
+  const read = async (): Promise<readonly number[]> => {
+    const [range, seconds] = [{ last: at(10), time: 39 * SECOND }, [] as number[]];
+    for await (const _ of saved(
+      { ...reader, warn() {} },
+      { ...own, otherArchives: [archiveAt(copy)] },
+      range,
+    ))
+      seconds.push(Number(range.last.ts >> 32n));
+    return seconds;
+  };
+  expect(await read()).toEqual(Array.from({ length: 28 }, (_, index) => 11 + index));
+  rmSync(second);
+  await expect(read()).rejects.toMatchObject({ restoreCause: oplogDamaged(14 * SECOND, 20 * SECOND) });
 });

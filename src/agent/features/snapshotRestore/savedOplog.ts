@@ -16,8 +16,9 @@ import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
 import { oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
+import { storageLocation } from '../../../protocol/storage.ts';
 import { systemClock } from '../../../system/clock.ts';
-import { faultOf, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
+import { faultOf, type RecoveryContext, RecoveryFailure, restoreCauseOf } from '../../jobs/context.ts';
 import { READ_RETRY, STALL_LIMIT } from '../../jobs/limits.ts';
 
 interface Range extends SavedOplog, RestorePoint {
@@ -168,8 +169,7 @@ export async function* savedEntries(
   if (endsEarly) throw after('no oplog is saved', OPLOG_MISSING);
 }
 
-/** Opens the source's storage for `savedEntries`. */
-export async function* saved(
+async function* entriesOn(
   reader: Reader,
   { storage, ...source }: RecoverySource,
   range: Omit<Range, keyof SavedOplog>,
@@ -179,5 +179,39 @@ export async function* saved(
     yield* savedEntries(files, { ...source, ...range }, reader);
   } finally {
     files.close?.();
+  }
+}
+
+/** Another storage may have the entries. It cannot help if they belong to another history. */
+const concernsOneStorage = (error: unknown): boolean =>
+  faultOf(error) === 'transient' || ['OplogDamaged', 'OplogMissing'].includes(restoreCauseOf(error).code);
+
+/**
+ * `savedEntries` from the source's storage. Where an archive fails, the next one continues, until none gets any further. The error
+ * is then the first one, because it will be held against the source's storage.
+ */
+export async function* saved(
+  reader: Reader & Pick<RecoveryContext, 'warn'>,
+  source: RecoverySource,
+  range: Omit<Range, keyof SavedOplog>,
+): AsyncGenerator<RawDocument> {
+  const archives = [source, ...(source.otherArchives ?? []).map((other) => ({ ...source, ...other }))];
+  const failedAt = new Map<RecoverySource, bigint>();
+  let firstError: unknown;
+  for (let archive = source; ; ) {
+    try {
+      return yield* entriesOn(reader, archive, range);
+    } catch (error) {
+      firstError ??= error;
+      const { ts } = range.last;
+      failedAt.set(archive, ts);
+      const next = archives.find((each) => failedAt.get(each) !== ts);
+      if (next === undefined || reader.signal.aborted || !concernsOneStorage(error)) throw firstError;
+      reader.retrying(null);
+      reader.warn(
+        `the oplog after ${formatMoment(timeOf(ts))} could not be read at ${storageLocation(archive.storage)}, so the restore turned to ${storageLocation(next.storage)}`,
+      );
+      archive = next;
+    }
   }
 }

@@ -10,6 +10,7 @@ import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import {
   type Candidate,
+  continuedBy,
   latestProblem,
   latestTargetOf,
   type RestoreTarget,
@@ -45,6 +46,7 @@ import {
   onWorkingStorage,
   unsavedOplogFix,
   withLastWrites,
+  workingCopy,
 } from './restorePoint.ts';
 
 /** Above the server's limit for listing a storage. */
@@ -70,15 +72,22 @@ const read = <Plural extends string>(
 async function targetOf(context: Context, backup: string, options: Options): Promise<RestoreTarget> {
   const oplogPosition = text(options, 'position');
   if (options['time'] !== LATEST) return { pointInTime: text(options, 'time'), oplogPosition };
-  const object = await withLastWrites(context, text(options, 'backupNamespace') ?? context.namespace, backup);
+  const namespace = text(options, 'backupNamespace') ?? context.namespace;
+  const object = await withLastWrites(context, namespace, backup);
   if (object.status?.state === 'Missing')
     throw new BelayError('Refused', `backup ${backup} is Missing, so the end of its oplog is unknown`, {
       retry: 'later',
       fix: 'bring its files back and wait for the next storage check, or omit --time',
     });
-  const problem = latestProblem(candidateOf(object));
+  const mayContinue = object.status?.rangeEndCode === 'SegmentLost' && options['storage'] === undefined;
+  const others = mayContinue ? await listCandidates({ ...context, namespace }) : [];
+  const candidate = continuedBy(
+    others.map(({ status }) => status),
+    candidateOf(object),
+  );
+  const problem = latestProblem(candidate);
   if (problem !== null) throw refused(problem, 'to restore to a time, pass it as --time');
-  return latestTargetOf(candidateOf(object));
+  return latestTargetOf(candidate);
 }
 
 const fallbackOf = (options: Options): Loose => (options['storage'] === undefined ? {} : { fallback: false });
@@ -125,9 +134,11 @@ async function chooseBackup(context: Context, database: string, options: Options
 
 export async function createBackup(context: Context, options: Options, database: string): Promise<void> {
   const { type, compression, expireAfter } = options;
-  const storage = text(options, 'storage');
   // The server accepts missing references and waits for them, which would hide a typo.
-  await read(context, 'mongodb', database);
+  const object = await read(context, 'mongodb', database);
+  const storage =
+    text(options, 'storage') ??
+    ((type ?? 'snapshot') === 'snapshot' ? await workingCopy(context, object) : undefined);
   if (storage !== undefined) await read(context, 'backupstorages', storage);
   const spec = { storage, type, compression, expireAfter };
   await runJob(context, jobDocument(context, 'Backup', database, options, spec), options);

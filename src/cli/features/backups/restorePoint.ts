@@ -73,6 +73,25 @@ export async function onWorkingStorage(
   return chosen;
 }
 
+/** The first copy that passes its check, if the database's main storage does not. */
+export async function workingCopy(
+  context: Context,
+  { spec }: ApiObject<'MongoDB'>,
+): Promise<string | undefined> {
+  const { storage: main, copies = [] } = spec.backup ?? {};
+  if (copies.length === 0) return undefined;
+  const storages = await listAll(context.client, 'backupstorages', context.namespace);
+  const problemOf = (name: string | undefined): string | undefined =>
+    readProblemOf(storages.find(({ metadata }) => metadata.name === name) ?? null);
+  const copy = problemOf(main) && copies.find(({ storage }) => !problemOf(storage))?.storage;
+  if (copy)
+    warn(
+      context,
+      `the snapshot goes to ${copy}; BackupStorage ${main} is passed over, because ${problemOf(main)}`,
+    );
+  return copy;
+}
+
 /** The server's limit for listing a database's directory. */
 const LISTING_LIMIT: Millis = 5 * MINUTE;
 

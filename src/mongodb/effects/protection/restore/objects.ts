@@ -13,6 +13,7 @@ import type { Plan } from '../../../plan/core/decisions.ts';
 import { type PlannerInput, withViews } from '../../../plan/core/planner.ts';
 import type { Observed, State } from '../../../plan/core/types.ts';
 import { adviceAfter } from '../../../plan/protection/backup/catalog/failedRestores.ts';
+import { sharesOplog, withOtherArchives } from '../../../plan/protection/backup/catalog/otherArchives.ts';
 import { twinsOf } from '../../../plan/protection/backup/catalog/selection.ts';
 import { millisOf } from '../../../plan/protection/backup/desired.ts';
 import { collectionRequest } from '../../../plan/protection/collectionRestore/replaced.ts';
@@ -55,22 +56,37 @@ export const cloneSpec = (
   ...(pauseExpiry && { pauseExpiry }),
 });
 
+/** `others` are the Backups whose storages the restore may also read. */
+function sourceWithArchives(
+  key: Named,
+  backup: BackupObject | null,
+  others: readonly BackupObject[],
+): RestoreRequest['source'] {
+  if (backup === null) return sourceOf(key, null);
+  const own = backup.status ?? {};
+  const related = others.flatMap(({ metadata, status }) =>
+    metadata.namespace === key.namespace && status && sharesOplog(own, status) ? status : [],
+  );
+  const deleting = backup.metadata.deletionTimestamp !== null;
+  const source = sourceOf(key, { spec: backup.spec, status: withOtherArchives(own, related), deleting });
+  const otherArchives = [...new Set(related.flatMap(({ storage }) => storage ?? []))];
+  return 'unavailable' in source || otherArchives.length === 0 ? source : { ...source, otherArchives };
+}
+
 export function restoreRequest(
   { uid, namespace, name, creationTimestamp }: Named & { uid: string; creationTimestamp?: string },
   spec: Spec,
   backup: BackupObject | null,
   storage: StorageObject | null,
+  others: readonly BackupObject[] = [],
 ): RestoreRequest {
   const point = pointOf(spec);
-  const found = backup && {
-    spec: backup.spec,
-    status: backup.status ?? {},
-    deleting: backup.metadata.deletionTimestamp !== null,
-  };
+  const readable = spec.fallback === false ? [] : others;
   return {
     uid,
     name,
-    source: spec.undo === undefined ? sourceOf(backupKeyOf(namespace, spec), found) : null,
+    source:
+      spec.undo === undefined ? sourceWithArchives(backupKeyOf(namespace, spec), backup, readable) : null,
     ...point,
     time: point === undefined ? null : Math.floor(point.time / SECOND) * SECOND,
     namespaces: spec.namespaces,
@@ -112,9 +128,10 @@ function choicesOf(
   { metadata, spec }: StoredObject<'Restore'>,
   named: BackupObject,
 ): readonly SourceChoice[] {
+  const all = backupIndex.backupsNaming(databaseKeyOf(named));
   const choiceOf = (backup: BackupObject, target: Spec): SourceChoice => {
     const storage = informer.get(storageKeyOf(backup));
-    const { source, time, increment, sourceStorage } = restoreRequest(metadata, target, backup, storage);
+    const { source, time, increment, sourceStorage } = restoreRequest(metadata, target, backup, storage, all);
     const problem = readProblemOf(storage);
     return {
       backup: backup.metadata.name,
@@ -123,7 +140,6 @@ function choicesOf(
       fields: { source, time, increment, ...(sourceStorage && { sourceStorage }) },
     };
   };
-  const all = backupIndex.backupsNaming(databaseKeyOf(named));
   const candidates = all.map(({ metadata: { name }, status }) => ({ name, status: status ?? {} }));
   const target = pointOf(spec) ? {} : { oplogPosition: named.status?.oplogPosition };
   const others = twinsOf(candidates, named.status ?? {}, pointOf({ ...spec, ...target })).flatMap(
@@ -142,13 +158,20 @@ export function observeRestores(
   objects: readonly StoredObject<'Restore'>[],
 ): Pick<Observed, 'restores' | 'restoreUids' | 'collectionRestores'> {
   if (objects.length === 0) return {};
-  const { informer } = deps;
+  const { informer, backupIndex } = deps;
   const restores: RestoreRequest[] = [];
   const collectionRestores: CollectionRequest[] = [];
   for (const object of openRestores(cluster, objects)) {
     const { metadata, spec } = object;
     const backup = informer.get(backupKeyOf(metadata.namespace, spec));
-    const named = restoreRequest(metadata, spec, backup, backup && informer.get(storageKeyOf(backup)));
+    const others = backup ? backupIndex.backupsNaming(databaseKeyOf(backup)) : [];
+    const named = restoreRequest(
+      metadata,
+      spec,
+      backup,
+      backup && informer.get(storageKeyOf(backup)),
+      others,
+    );
     const choices = backup && spec.fallback !== false ? choicesOf(deps, object, backup) : [];
     const request = { ...named, ...(choices.length > 1 && { choices }) };
     const next = backup && nextBase(informer, backup, request.time ?? undefined);

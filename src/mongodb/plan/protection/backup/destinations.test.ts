@@ -5,6 +5,7 @@ import { isProblem } from '../../core/problems.ts';
 import { retentionLoss } from '../../preview/retention.ts';
 import { archivePruning } from './archive/retention.ts';
 import { creationSteps } from './catalog/schedules.ts';
+import { selectBackup } from './catalog/selection.ts';
 import { backupReports } from './problems.ts';
 import { backupSummary } from './status.ts';
 
@@ -150,4 +151,43 @@ test('the members stop archiving to a copy that turns out to be the main storage
   db.otherStorages = { second: { problem: { reason: 'SameLocation', message: 'the same place' } } };
   db.wait();
   expect(db.targets).toEqual(['main']);
+});
+
+test('a lost storage that was given up is only a warning, and is no part of the new main storage', () => {
+  const db = withCopy();
+  db.snapshot('main');
+  choose(db, 'second', { third: DAY });
+  db.wait();
+  db.snapshot('third');
+  db.wait();
+  const [, own, lost] = db.backups;
+  const hostsWithoutMarker = db.state.members.map(({ host }) => host!);
+  db.storage = { ...db.storage, ...DEAD, hostsWithoutMarker, missing: [lost!.uid] };
+  db.otherStorages = { second: { hostsWithoutMarker: [] }, third: { hostsWithoutMarker: [] } };
+  expect(problemsOf(db).filter((text) => !text.startsWith('Pbm'))).toEqual(['EarlierStorageFailing main']);
+  expect(summaryOf(db).destinations?.[0]).toMatchObject({
+    lastSuccessful: { name: own?.name },
+    restorable: [{ from: own?.status.restoreTo }],
+  });
+});
+
+test.each([
+  ['a lost segment', true],
+  ['an entry that cannot be replayed', false],
+])('after %s, the oplog of a damaged copy continues the range: %s', (_, continues) => {
+  const db = withCopy();
+  const until = db.now;
+  const [main, copy] = db.backups;
+  Object.assign(main!, {
+    replayLimit: { until, message: 'failed', ...(continues && { damagedUntil: until + SECOND }) },
+  });
+  Object.assign(copy!, { restoreFailure: 'damaged' });
+  for (const { status } of db.backups)
+    Object.assign(status, { source: { uid: '1', name: 'orders', replicaSets: [] } });
+  db.wait(HOUR);
+  const { restorable, destinations } = summaryOf(db);
+  expect(restorable.map(({ to }) => Date.parse(to))).toEqual([continues ? db.now : until]);
+  expect(destinations?.map((each) => each.restorable.map(({ to }) => Date.parse(to)))).toEqual([[until], []]);
+  const chosen = selectBackup(db.backups, { database: 'orders', time: db.now - MINUTE });
+  expect(chosen.ok && chosen.value.name).toBe(continues && main?.name);
 });

@@ -31,6 +31,8 @@ export interface RestoreSource extends StoredName {
   /** The BackupStorage, and the source database's directory on it. */
   readonly storage: string;
   readonly prefix: string;
+  /** The storages whose archives are read where that of `storage` is damaged. */
+  readonly otherArchives?: readonly string[];
   readonly database: string;
   readonly replicaSets: readonly {
     readonly name: string;

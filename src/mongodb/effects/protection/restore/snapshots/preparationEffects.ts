@@ -2,6 +2,7 @@
 
 import { BelayError, check } from '../../../../../base/error.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
+import { readProblemOf } from '../../../../../model/kinds/storageTypes.ts';
 import { JOURNAL_COMPRESSOR } from '../../../../../model/mongodb/serverOptions.ts';
 import { missingFeature } from '../../../../../protocol/features.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../../protocol/recovery.ts';
@@ -39,16 +40,31 @@ function journalOption({ settings }: RestoreSource, set: SourceSet): Readonly<Re
     : { [JOURNAL_COMPRESSOR]: String(recorded.options[JOURNAL_COMPRESSOR] ?? 'snappy') };
 }
 
+/** Leaves out the storages that are known not to work. */
+async function otherArchivesOf(
+  { storages, informer }: Work,
+  { namespace, prefix, otherArchives = [] }: RestoreSource,
+): Promise<Pick<RecoverySource, 'otherArchives'>> {
+  const resolved = await Promise.all(
+    otherArchives
+      .filter((name) => !readProblemOf(informer.get({ kind: 'BackupStorage', namespace, name })))
+      .map((name) => storages.resolveRepository(namespace, name, prefix).catch(() => null)),
+  );
+  const usable = resolved.filter((each) => each !== null);
+  return usable.length === 0 ? {} : { otherArchives: usable };
+}
+
 /** Throws StorageNotFound or SecretMissing. */
 export async function recoverySource(
-  { storages }: Work,
+  work: Work,
   source: RestoreSource,
   set: SourceSet | undefined,
 ): Promise<RecoverySource> {
   const { namespace, storage, prefix, snapshot } = source;
   check(snapshot !== undefined && set !== undefined, 'restore', 'a recovery job needs a snapshot');
   return {
-    ...(await storages.resolveRepository(namespace, storage, prefix)),
+    ...(await work.storages.resolveRepository(namespace, storage, prefix)),
+    ...(await otherArchivesOf(work, source)),
     snapshot: (set.part ?? snapshot).id,
     ...(isSnapshotName(filesNameOf(source)) && { name: filesNameOf(source) }),
     replicaSet: set.name,

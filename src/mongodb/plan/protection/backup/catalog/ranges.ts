@@ -13,8 +13,9 @@ import { destinationsOf } from '../destinations.ts';
 import type { ListedRanges } from '../method.ts';
 import { oplogMethodOf } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
-import type { BackupRequest } from '../types.ts';
+import type { BackupRequest, BackupStatus } from '../types.ts';
 import { allStoredBackups, goodBackups, hasArchive, isEarlier, storageOf } from './backups.ts';
+import { hasOnlyOplog, withOtherArchives } from './otherArchives.ts';
 import { wasLeftByOutdatedData } from './outdatedData.ts';
 import { failedReplayAfter, hasFailedProof, unrestorable } from './proofs.ts';
 import {
@@ -87,27 +88,31 @@ function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupR
 }
 
 /** The backups without a known problem or a failed proof, each with the range that no proof has found faulty. */
-function usableRanges(input: PlannerInput): readonly (readonly [BackupRequest, RangeEnd])[] {
+function usableRanges(input: PlannerInput): readonly (readonly [BackupRequest, Partial<BackupStatus>])[] {
   const backups = allStoredBackups(input).filter(({ status }) => status.problem === undefined);
   const failed = backups.filter(({ status }) => hasFailedProof(status));
   const excluded = new Set([...failed, ...unrestorable(backups)]);
+  const statusOf = (backup: BackupRequest): Partial<BackupStatus> => {
+    const { status } = backup;
+    const later = failedReplayAfter(failed, backup);
+    const replayLimit = later && {
+      until: startPointOf(later.status).time,
+      message: `the proof of snapshot ${later.name} could not replay the oplog`,
+    };
+    return withRange(status, withReplayLimit(rangeEndOf(input, backup), { status, replayLimit }));
+  };
+  const damaged = allStoredBackups(input)
+    .filter(({ status }) => hasOnlyOplog(status))
+    .map(statusOf);
   return backups
     .filter((backup) => !excluded.has(backup))
-    .map((backup) => {
-      const later = failedReplayAfter(failed, backup);
-      const replayLimit = later && {
-        until: startPointOf(later.status).time,
-        message: `the proof of snapshot ${later.name} could not replay the oplog`,
-      };
-      return [backup, withReplayLimit(rangeEndOf(input, backup), { status: backup.status, replayLimit })];
-    });
+    .map((backup) => [backup, withOtherArchives(statusOf(backup), damaged)]);
 }
 
 export function restorableRanges(input: PlannerInput): readonly Range[] {
   const parts: Range[] = [];
   let firstGrowing = Number.POSITIVE_INFINITY;
-  for (const [backup, rangeEnd] of usableRanges(input)) {
-    const status = withRange(backup.status, rangeEnd);
+  for (const [backup, status] of usableRanges(input)) {
     const { rangeEndCode: code = 'Other', rangeEndReason: reason } = status;
     const ended = reason === undefined ? isEarlier(input, backup) && knownEnd('OtherData') : { code, reason };
     if (status.restorableUntil && !ended && hasArchive(backup) === isContinuous(input))

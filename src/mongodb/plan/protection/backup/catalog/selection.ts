@@ -9,6 +9,7 @@ import type { Backup } from '../../../../../model/kinds/backup.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
 import { copiesCollections } from '../../../../../model/kinds/restoreNames.ts';
 import { isLaterHistory } from '../../../../../protocol/dataDirectory.ts';
+import { hasOnlyOplog, sharesOplog, withOtherArchives } from './otherArchives.ts';
 import { hasFailedProof } from './proofs.ts';
 import {
   endPointOf,
@@ -96,6 +97,12 @@ export const byReach = (a: Candidate, b: Candidate): number =>
   Number(hasFailedProof(b.status)) - Number(hasFailedProof(a.status)) ||
   dataTimeOf(a) - dataTimeOf(b);
 
+/** The candidate with the range that it has if the archives of `others` are read too. */
+export function continuedBy(others: readonly Status[], candidate: Candidate): Candidate {
+  const status = withOtherArchives(candidate.status, others);
+  return status === candidate.status ? candidate : { ...candidate, status };
+}
+
 /** In the last second of a range, the agents check a position. */
 function reachesPoint({ status }: Candidate, point: RestorePoint): boolean {
   if (!precedes(startPointOf(status), point) || point.time > endPointOf(status).time) return false;
@@ -107,12 +114,14 @@ export function selectBackup(
   all: readonly Candidate[],
   { database, uid, backup, time, increment, latest = false, retest = false }: Wanted,
 ): Result<Candidate, string> {
+  const damaged = retest ? [] : all.map(({ status }) => status).filter(hasOnlyOplog);
   const named = all
     .filter(
       ({ status }) =>
         status.state === 'Succeeded' && status.phase !== 'Deleting' && status.source?.name === database,
     )
     .filter(({ name }) => backup === undefined || name === backup)
+    .map((each) => continuedBy(damaged, each))
     .sort(latest ? byReach : (a, b) => dataTimeOf(a) - dataTimeOf(b));
   const own = named.filter(({ status }) => status.source?.uid === uid);
   const second = Math.floor((time ?? 0) / SECOND) * SECOND;
@@ -166,18 +175,18 @@ export function selectBackup(
   return err(`${database} cannot be restored to ${formatMoment(second)}; ${available}`);
 }
 
-/** For each other storage, the snapshot of the same history from which that storage's oplog reaches the point. */
+/** For each other storage, the snapshot of the same history from which the oplog reaches the point. */
 export function twinsOf(
   all: readonly Candidate[],
   own: Status,
   point: RestorePoint | undefined,
 ): readonly Candidate[] {
-  const { source, prefix, storage, continuous } = own;
-  if (source === undefined || point === undefined || !continuous) return [];
-  const others = all.filter(
-    ({ status }) =>
-      status.continuous && status.prefix === prefix && status.storage !== storage && !status.problem,
-  );
+  const { source } = own;
+  if (source === undefined || point === undefined) return [];
+  const statuses = all.map(({ status }) => status);
+  const others = all
+    .filter(({ status }) => sharesOplog(own, status) && !status.problem)
+    .map((each) => continuedBy(statuses, each));
   return [...Map.groupBy(others, ({ status }) => status.storage).values()].flatMap((snapshots) => {
     const chosen = selectBackup(snapshots, { database: source.name, ...point });
     return chosen.ok ? chosen.value : [];
