@@ -77,11 +77,9 @@ function restoreWhole({ context, contents }: Run, target: Target): Promise<strin
 async function startWithoutData({ context, job, contents }: Run): Promise<void> {
   await rm(dataPathOf(context), { recursive: true, force: true });
   await mkdir(dataPathOf(context), { mode: 0o700 });
+  const keyFiles = [...contents.files.keys()].filter(isKeyDatabase);
   // With KMIP or Vault, storage.bson names the master key.
-  const keyFiles = [...contents.files.keys()].filter(
-    (file) => isKeyDatabase(file) || file === 'storage.bson',
-  );
-  if (keyFiles.length > 0) await restoreFiles(context, job.source, contents, keyFiles);
+  if (keyFiles.length > 0) await restoreFiles(context, job.source, contents, [...keyFiles, 'storage.bson']);
   await startInEachMode(context);
 }
 
