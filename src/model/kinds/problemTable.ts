@@ -271,7 +271,6 @@ const WARNINGS = {
     ReplacedDataKept: 'Many backups of replaced data do not expire.',
     ProofUnfinished: ['The proofs on a storage end without a result, or a snapshot has had none for an hour.', { alert: 'ProofOverdue', delay: HOUR }],
     RetentionFailing: ['The deletion of backups or of old oplog on a storage keeps failing.', { alert: 'RetentionFailing', delay: 6 * HOUR }],
-    EarlierStorageFailing: 'A storage that the recovery window has left fails its check, and still has backups.',
     OplogKeptForProof: 'Retention keeps all oplog since the last proven snapshot, because later proofs fail.',
     EarlierDataUnknown: 'The search for backups of earlier data failed.',
     StorageNotCompared: 'The comparison of the members with the storage failed, so they may lack writes that it has.',

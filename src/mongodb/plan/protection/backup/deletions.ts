@@ -6,7 +6,7 @@ import type { ProblemDraft } from '../../core/problems.ts';
 import { methodDeletionFailures } from './methodTables.ts';
 import type { FailedDeletion } from './types.ts';
 
-export function forgetBackups({ desired }: PlannerInput, example: string): Remedy {
+function forgetBackups({ desired }: PlannerInput, example: string): Remedy {
   const command = belay(desired.namespace, 'backup', 'delete', example, '--keep-backups');
   return manual(`if the storage is gone for good, remove each of its Backups, as in: ${command}`);
 }

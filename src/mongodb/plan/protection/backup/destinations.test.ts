@@ -164,7 +164,7 @@ test('a lost storage that was given up is only a warning, and is no part of the 
   const hostsWithoutMarker = db.state.members.map(({ host }) => host!);
   db.storage = { ...db.storage, ...DEAD, hostsWithoutMarker, missing: [lost!.uid] };
   db.otherStorages = { second: { hostsWithoutMarker: [] }, third: { hostsWithoutMarker: [] } };
-  expect(problemsOf(db).filter((text) => !text.startsWith('Pbm'))).toEqual(['EarlierStorageFailing main']);
+  expect(problemsOf(db).filter((text) => !text.startsWith('Pbm'))).toEqual(['StorageNotListed main']);
   expect(summaryOf(db).destinations?.[0]).toMatchObject({
     lastSuccessful: { name: own?.name },
     restorable: [{ from: own?.status.restoreTo }],

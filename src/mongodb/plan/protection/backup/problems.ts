@@ -6,13 +6,13 @@ import { reasonOf } from '../../../../model/kinds/statusProblem.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ConditionState, ProblemDraft, Report } from '../../core/problems.ts';
-import { backupsOf, goodBackups, storageObstacle, storageOf } from './catalog/backups.ts';
+import { goodBackups, storageObstacle } from './catalog/backups.ts';
 import { catalogProblems } from './catalog/problems.ts';
 import { readBackProblems } from './catalog/readBackStatus.ts';
 import { timeOf } from './catalog/restorePoints.ts';
 import { conversionWarnings } from './conversion.ts';
-import { deletionProblems, forgetBackups } from './deletions.ts';
-import { destinationNames, isGivenUp, namedStorages } from './destinations.ts';
+import { deletionProblems } from './deletions.ts';
+import { isGivenUp, namedStorages } from './destinations.ts';
 import { methodProblems } from './methodTables.ts';
 import { mountObstacle } from './mounts.ts';
 import { databaseObstacle, notConfigured } from './queue.ts';
@@ -63,18 +63,6 @@ function readyCondition(input: PlannerInput): ConditionState {
   return { type: 'BackupReady', status: 'True', reason: 'Configured', message };
 }
 
-function givenUpWarning(input: PlannerInput, name: string): ProblemDraft | null {
-  const failure = storageOf(input, name)?.problem ?? mountObstacle(input, name);
-  const backup = backupsOf(input).find(({ status }) => status.storage === name);
-  if (!failure || backup === undefined) return null;
-  return {
-    code: 'EarlierStorageFailing',
-    subject: name,
-    message: `the earlier backups on BackupStorage ${name} may not be restorable: ${failure.message}`,
-    remedies: [forgetBackups(input, backup.name)],
-  };
-}
-
 function storageProblems(input: PlannerInput): readonly ProblemDraft[] {
   const policy = input.desired.backup;
   if (policy === undefined) return [];
@@ -93,9 +81,8 @@ function storageProblems(input: PlannerInput): readonly ProblemDraft[] {
     ];
   });
   const unmounted = [...(input.observed.backup?.storages.keys() ?? [])].flatMap((name) => {
-    if (isGivenUp(input, name)) return givenUpWarning(input, name) ?? [];
     const problem = mountObstacle(input, name);
-    if (problem === null) return [];
+    if (problem === null || isGivenUp(input, name)) return [];
     // An earlier storage may be gone for good, and no other problem has the command for that.
     const failure = used.has(name) ? null : storageObstacle(input, name);
     return failure?.code === 'StorageNotMounted'
@@ -107,8 +94,7 @@ function storageProblems(input: PlannerInput): readonly ProblemDraft[] {
 
 /** A storage that fails its whole check has a problem of its own, unless the database has left it. */
 function unfinishedChecks(input: PlannerInput): readonly ProblemDraft[] {
-  const schedules = input.desired.backup?.schedules ?? [];
-  const used = [...destinationNames(input), ...schedules.map(({ storage }) => storage)];
+  const used = namedStorages(input);
   return [...(input.observed.backup?.storages ?? [])].flatMap(
     ([subject, { problem, listingFailure, locks }]) => {
       if (problem !== null && used.includes(subject)) return [];
