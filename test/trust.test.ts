@@ -38,7 +38,13 @@ const tokenFor = async (host: string): Promise<Secret<string>> =>
 async function identityOf(name: string, joinToken: Secret<string>): Promise<AgentIdentity> {
   const { signal } = new AbortController();
   const options = { name, joinToken, urls: [url], caFingerprint: server.caFingerprint, clock, log, signal };
-  return (await loadOrJoin({ ...options, path: path.join(dataDir, `${name}.json`) })).identity;
+  return (
+    await loadOrJoin({
+      ...options,
+      fencesPath: path.join(dataDir, 'fences.json'),
+      path: path.join(dataDir, `${name}.json`),
+    })
+  ).identity;
 }
 
 async function memberPem(ca: CertificateAuthority, commonName: string): Promise<string> {

@@ -235,7 +235,17 @@ class Agent implements LocalAgent {
     const { name, urls, joinToken = null, caFingerprint = null } = this.#options;
     const { signal } = this.#abort;
     const [clock, log, path] = [this.#clock, this.#log, this.#layout.identity];
-    return loadOrJoin({ path, name, urls, joinToken, caFingerprint, clock, log, signal });
+    return loadOrJoin({
+      path,
+      fencesPath: this.#layout.fences,
+      name,
+      urls,
+      joinToken,
+      caFingerprint,
+      clock,
+      log,
+      signal,
+    });
   }
 
   #connect(membership: Membership): void {

@@ -88,11 +88,15 @@ export async function joinHost(
 
 const joinResponse = object({ certificatePem: text, caPem: text, urls: list(text) });
 
+const pinnedIn = (bundle: string, fingerprint: string): string | undefined =>
+  bundle
+    .match(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g)
+    ?.find((pem) => caFingerprint(pem) === normalise(fingerprint));
+
 /** Downloads the CA over an unverified connection and checks its fingerprint. */
 async function fetchCa(url: string, fingerprint: string): Promise<string> {
   const answer = await call(new URL('/agent/v1/ca', url), { insecure: true });
-  const pems = String(answer).match(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g) ?? [];
-  const pinned = pems.find((pem) => caFingerprint(pem) === normalise(fingerprint));
+  const pinned = pinnedIn(String(answer), fingerprint);
   if (pinned !== undefined) return `${pinned}\n`;
   throw permanent(
     'CaMismatch',
@@ -158,3 +162,16 @@ function refusal(status: number, text: string): BelayError {
     fix: typeof problem.fix === 'string' ? problem.fix : 'Create a new join token on the control plane.',
   });
 }
+
+export const trustsCa = ({ caPem }: AgentIdentity, fingerprint: string): boolean =>
+  pinnedIn(caPem, fingerprint) !== undefined;
+
+/** Whether the control plane has the pinned CA, and that is not the one of the installation that the host has joined. */
+export const isOtherInstallation = async (
+  url: string,
+  fingerprint: string | null,
+  identity: AgentIdentity,
+): Promise<boolean> =>
+  fingerprint !== null &&
+  !trustsCa(identity, fingerprint) &&
+  (await fetchCa(url, fingerprint).catch(() => null)) !== null;

@@ -219,6 +219,11 @@ export class Stack {
     return child;
   }
 
+  /** The agent's next start gets a join token again. */
+  forgetJoin(name: string): void {
+    this.#joined.delete(name);
+  }
+
   /** Waits for the host to connect and gives it ports of this stack. */
   async #configureHost(name: string, portsFrom: number): Promise<void> {
     await this.until(async () => {

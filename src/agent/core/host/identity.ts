@@ -15,6 +15,7 @@ import {
   RENEW_BELOW,
   RENEW_CHECK,
 } from '../../../channel/index.ts';
+import { isOtherInstallation } from '../../../channel/join.ts';
 import type { HostIdentity } from '../../../protocol/facts.ts';
 import { trustOf } from '../../../protocol/trust.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../../system/files.ts';
@@ -27,6 +28,7 @@ export interface Membership {
 
 export interface JoinOptions {
   readonly path: string;
+  readonly fencesPath: string;
   readonly name: string;
   readonly urls: readonly string[];
   readonly joinToken: Secret<string> | null;
@@ -47,12 +49,22 @@ export function saveMembership(path: string, membership: Membership): void {
   writeJson(path, membership, PRIVATE);
 }
 
-/** Uses the stored identity. With a join token, joins again if the control plane rejects it. */
+/** Uses the stored identity. With a join token, joins again if the control plane rejects it, or is another installation. */
 export async function loadOrJoin(options: JoinOptions): Promise<Membership> {
   const stored = loadMembership(options.path);
   if (stored === null) return join(options);
   if (options.joinToken === null) return stored;
-  const rejected = await Promise.all(options.urls.map((url) => isRejected(url, stored.identity)));
+  const { urls, caFingerprint } = options;
+  const others = await Promise.all(
+    urls.map((url) => isOtherInstallation(url, caFingerprint, stored.identity)),
+  );
+  if (others.includes(true)) {
+    const joined = await join(options);
+    // The epochs of the earlier installation would make the agent refuse the new one's requests.
+    writeJson(options.fencesPath, {});
+    return joined;
+  }
+  const rejected = await Promise.all(urls.map((url) => isRejected(url, stored.identity)));
   if (!rejected.includes(true)) return stored;
   // The token may be left over from the first join, and the rejection temporary.
   return join(options).catch((failure: unknown) => {

@@ -5,6 +5,8 @@ import os from 'node:os';
 import path from 'node:path';
 import type { AgentOptions, LocalAgent } from '../../../agent/agent.ts';
 import { openExecutables } from '../../../agent/core/host/executables.ts';
+import { loadMembership } from '../../../agent/core/host/identity.ts';
+import { layoutOf } from '../../../agent/core/layout.ts';
 import {
   type NetworkFlags,
   networkOptions,
@@ -15,6 +17,7 @@ import { attempt } from '../../../base/attempt.ts';
 import { isDiskFull, permanent } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import { Secret } from '../../../base/secret.ts';
+import { trustsCa } from '../../../channel/join.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { CATALOG } from '../../../model/index.ts';
@@ -90,7 +93,9 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
   });
   try {
     const agentDir = path.join(options.dataDir, 'agent');
-    const joined = existsSync(path.join(agentDir, 'identity'));
+    // If the control plane's directory was lost, the agent joins the new installation with its members.
+    const membership = loadMembership(layoutOf(agentDir).identity);
+    const joined = membership !== null && trustsCa(membership.identity, server.caFingerprint);
     const join = joined ? null : await server.createJoinToken('local', 600_000);
     const agent = await runAgent({
       dataDir: agentDir,

@@ -127,6 +127,7 @@ async function join(name: string, options: Arguments, joinToken: Secret<string>)
   try {
     await loadOrJoin({
       path: AGENT.identity,
+      fencesPath: AGENT.fences,
       name,
       urls,
       joinToken,
