@@ -46,6 +46,7 @@ import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { scheduledDrill } from '../src/server/features/drills/schedule.ts';
 import { admit } from '../src/server/objects/admission.ts';
+import { recordsSecrets } from '../src/server/objects/storageApproval.ts';
 import { backupEffect } from './support/plan/backups.ts';
 import { drillEffect, ENCRYPTED_BACKUP } from './support/plan/drills.ts';
 import { rehearsalEffect } from './support/plan/rehearsals.ts';
@@ -429,6 +430,7 @@ const SUBJECTS: readonly Subject[] = [
       ),
       keySecretsOf(storage),
       passwordSecretOf(storage),
+      recordsSecrets(storage.spec),
       encryptionProblems(storage, ENCRYPTED_BACKUP, {}),
     ],
   },

@@ -23,7 +23,7 @@ export const AUDIT_FILTER = z.object({
 const entry = named('AuditRecord', {
   id: text,
   time: timestamp,
-  api: z.enum(['rest', 'grpc', 'ops-manager', 'mcp']),
+  api: z.enum(['rest', 'grpc', 'ops-manager', 'mcp', 'control-plane']),
   type: z.enum(AUDIT_TYPES),
   actor: text.nullable().describe('Null if the caller was not authenticated.'),
   credential: text.nullable().describe('Id of the token, key or session.'),

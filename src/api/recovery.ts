@@ -17,7 +17,13 @@ const REQUEST = z.strictObject({
     .describe('Members of each replica set, instead of the recorded number.'),
   trial: flag.optional().describe('Create it without backups, and on other ports than it had.'),
   pauseExpiry: flag.optional().describe('Keep TTL indexes from deleting the restored documents.'),
-  setIsLost: flag.optional().describe('Confirms the loss of a replica set that Belay only backed up.'),
+  setIsLost: flag
+    .optional()
+    .describe('Recover although the original may be running, and give up its later writes.'),
+  takeOver: flag.optional().describe('Manage the running members with their data, and restore nothing.'),
+  pending: list(json)
+    .optional()
+    .describe('For a dry run: Secrets and BackupStorages to use without storing them.'),
   dryRun: flag.optional().describe('Only return the document.'),
 });
 export type RecoveryRequest = z.output<typeof REQUEST>;
@@ -28,6 +34,8 @@ const recovery = named('Recovery', {
   time: timestamp.describe('Approximate time of the last restored write.'),
   users: list(text).describe('The MongoDBUsers that were created.'),
   changedSecrets: list(text).describe('The Secrets that were kept, although the record has another value.'),
+  restoredSecrets: list(text).exactOptional().describe('The Secrets that were created.'),
+  nextSteps: list(text).exactOptional().describe('What you must do before the database can become Ready.'),
   earlierConnection: object({
     connectionString: text,
     publicConnectionString: text.optional(),
@@ -40,6 +48,18 @@ const recovery = named('Recovery', {
 });
 export type Recovery = z.output<typeof recovery>;
 
+const storageApproval = named('StorageApproval', {
+  namespace: text,
+  name: text,
+  location: text,
+  approval: z
+    .enum(['Approved', 'NotApproved', 'NotReviewed'])
+    .describe('NotReviewed: it is from before 0.7.0, and gets secrets like an approved one.'),
+  recordSecrets: flag,
+});
+export type StorageApproval = z.output<typeof storageApproval>;
+export type Approval = StorageApproval['approval'];
+
 export const RECOVERY = routes('BackupStorage', {
   recoverDatabase: {
     route: 'POST namespaces/{ns}/backupstorages/{name}/recover',
@@ -48,5 +68,18 @@ export const RECOVERY = routes('BackupStorage', {
     role: 'admin',
     body: REQUEST,
     responses: { 200: ['The database is being restored', recovery] },
+  },
+  listStorageApprovals: {
+    route: 'GET storage-approvals',
+    summary: 'List which storages may get the secrets of databases',
+    role: 'admin',
+    scope: 'handler',
+    responses: { 200: ['The storages that have a password', object({ items: list(storageApproval) })] },
+  },
+  approveStorage: {
+    route: 'POST namespaces/{ns}/backupstorages/{name}/approval',
+    summary: 'Let a storage get secrets, with its current location and password',
+    role: 'admin',
+    responses: { 200: ['Approved', storageApproval] },
   },
 });

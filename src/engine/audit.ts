@@ -4,7 +4,7 @@ import type { Millis } from '../base/units.ts';
 
 export interface AuditRecord {
   readonly at: Millis;
-  readonly api: 'rest' | 'grpc' | 'ops-manager' | 'mcp';
+  readonly api: 'rest' | 'grpc' | 'ops-manager' | 'mcp' | 'control-plane';
   readonly type: (typeof AUDIT_TYPES)[number];
   /** Null if the caller was not authenticated. */
   readonly actor: string | null;

@@ -370,8 +370,8 @@ export const memberFacts = object({
 export type MemberFacts = z.output<typeof memberFacts>;
 
 /**
- * Binds a service or volume to a member. `proof` is an HMAC of the other fields under the cluster's owner key, and is
- * not secret.
+ * Binds a service or volume to a member. `proof` is an HMAC of the other fields under the cluster's owner key. It opens
+ * a part of the database's record, so it must not appear in the API or on a storage.
  */
 export const ownerMarker = object({
   installation: text,

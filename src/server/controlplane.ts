@@ -1,7 +1,6 @@
 /** Assembles a control plane from the store, secrets, CA, agent channel, engine and provider. */
 
 import type { Readiness } from '../api/health.ts';
-import { type AuditLog, openAuditLog } from './auth/auditLog.ts';
 import { startBackgroundWork } from './composition/background.ts';
 import { type Core, openCore } from './composition/core.ts';
 import { type Databases, openDatabases } from './composition/databases.ts';
@@ -12,7 +11,6 @@ import { Pods } from './features/pods/pods.ts';
 
 export interface ControlPlane extends Core, Databases {
   readonly pods: Pods;
-  readonly audit: AuditLog;
   /** `sha256:<hex>` of the CA, pinned by joining agents. */
   readonly caFingerprint: string;
   readiness(): Promise<Readiness>;
@@ -56,7 +54,6 @@ async function compose(options: ControlPlaneOptions, shutdown: Shutdown): Promis
     ...core,
     ...databases,
     pods,
-    audit: openAuditLog(core),
     get caFingerprint() {
       return `sha256:${ca.authority.issuer}`;
     },

@@ -44,6 +44,7 @@ const ALERTS = {
   CriticalAdvisory: ['warning', 'CriticalAdvisory', 0, 'build with a known fault', 'the build has no critical advisory that is not acknowledged'],
   DataAtRisk: ['critical', 'DataAtRisk', 0, 'data at risk', 'no deletion in Kubernetes is pending'],
   DataMissing: ['critical', 'DataMissing', 0, 'data missing', 'the earlier data was restored, or its loss was accepted'],
+  OriginalRunning: ['critical', 'OriginalRunning', 0, 'the original is running too', 'the original shows no sign of running'],
   Rollback: ['warning', 'Rollback', 0, 'writes rolled back', 'the rollback was reported for an hour, or its files were removed'],
   OplogWindowShort: ['warning', 'OplogWindowShort', 0, 'oplog window short', 'no oplog window is below the threshold'],
   MigrationAtRisk: ['warning', 'Migration', 0, 'migration at risk', 'the migration is no longer at risk'],

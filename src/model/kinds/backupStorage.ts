@@ -70,6 +70,12 @@ const encryption = z
     passwordSecretKeyRef: secretKeyReference('password').describe(
       'Secret that contains the password. Without a copy of it, no snapshot can be restored.',
     ),
+    recordSecrets: z
+      .boolean()
+      .optional()
+      .describe(
+        "Save the users' passwords and the CA's key beside the backups, if an admin has set or approved the storage. Defaults to true. Databases in pods never save them.",
+      ),
   })
   .optional()
   .describe(

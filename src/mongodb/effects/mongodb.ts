@@ -25,7 +25,7 @@ import { plan } from '../plan/plan.ts';
 import { withoutBackupSteps } from '../plan/protection/backup/plan.ts';
 import { backupEvents, backupStatuses } from '../plan/protection/backup/status.ts';
 import { drillSummary } from '../plan/protection/drill/summary.ts';
-import { recordWarnings } from '../plan/protection/recovery/record.ts';
+import { originalProblems, recordNoteProblems, recordWarnings } from '../plan/protection/recovery/record.ts';
 import { desiredFrom } from '../plan/spec/desired.ts';
 import { diskReportOf, diskWarnings } from '../plan/status/diskReport.ts';
 import { eventsFor } from '../plan/status/events.ts';
@@ -47,7 +47,9 @@ import { userStatus, userWarnings } from './changes/users/userStatus.ts';
 import {
   CLUSTER_FINALIZER,
   OPERATION_FINALIZER,
+  ORIGINAL_ANNOTATION,
   RECORD_FAILURE_ANNOTATION,
+  RECORD_NOTES_ANNOTATION,
   USER_FINALIZER,
   WARNINGS_ANNOTATION,
 } from './core/names.ts';
@@ -150,6 +152,8 @@ function report(
     ...riskProblems('Placement', risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION)),
     ...diskWarnings(plannerInput, diskReportOf(object.metadata.annotations)),
     ...recordWarnings(object.metadata.annotations[RECORD_FAILURE_ANNOTATION]),
+    ...recordNoteProblems(desired.namespace, object.metadata.annotations[RECORD_NOTES_ANNOTATION]),
+    ...originalProblems(desired, object.metadata.annotations[ORIGINAL_ANNOTATION]),
     ...problemsOf('SpecWarning', warningsOf(object)),
     ...problemsOf('UserNotReady', userWarnings(observation.userObjects, state)),
   ];

@@ -8,6 +8,8 @@ import { IncidentRecorder } from '../features/incidents/recorder.ts';
 import { DatabaseMetrics } from '../features/metrics/databases.ts';
 import { Notifier } from '../features/notifications/notifier.ts';
 import { collectIndexUse } from '../features/queries/useCollector.ts';
+import { cleanEarlierRecords } from '../features/recovery/earlierRecords.ts';
+import { watchOriginals } from '../features/recovery/originalWatch.ts';
 import { RecordKeeper } from '../features/recovery/recordKeeper.ts';
 import { resolveStoredVersions } from '../objects/versions.ts';
 import { stateScheduler } from '../stateScheduler.ts';
@@ -37,6 +39,8 @@ export function startBackgroundWork(
   producers.defer(() => records.close());
   const readBack = new ReadBackScheduler({ ...core, provider });
   producers.defer(() => readBack.close());
+  producers.defer(cleanEarlierRecords({ ...core, provider }));
+  producers.defer(watchOriginals(core));
   producers.defer(scheduleDrills(core));
   producers.defer(collectIndexUse(core));
   resources.defer(startHistory(core, options.metricHistory !== false));

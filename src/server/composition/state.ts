@@ -11,9 +11,11 @@ import type { Secrets } from '../../security/types.ts';
 import { StoreClock } from '../../store/clock.ts';
 import { openStore } from '../../store/open.ts';
 import type { MetricStore } from '../../store/sql-metrics.ts';
+import { type AuditLog, openAuditLog } from '../auth/auditLog.ts';
 import { systemClock } from '../core/clock.ts';
 import { claimFolder } from '../core/instance.ts';
 import { steadyClock } from '../core/steadyClock.ts';
+import { markStoragesForReview } from '../features/recovery/approvals.ts';
 import type { ControlPlaneOptions, Shutdown } from './options.ts';
 
 export interface StoredState {
@@ -22,6 +24,7 @@ export interface StoredState {
   /** Signs the certificates of listeners and agents. */
   readonly ca: ReplaceableAuthority;
   readonly tokens: Tokens;
+  readonly audit: AuditLog;
   /** Identity of this installation. */
   readonly installation: string;
   /** The name under which this control plane holds leases. */
@@ -43,7 +46,9 @@ export async function openState(options: ControlPlaneOptions, { resources }: Shu
   const tokens = openTokens(store, clock);
   const folder = await claimFolder(options.dataDir, store, log);
   resources.defer(() => folder.release());
-  return { store, secrets, ca, tokens, installation, holder: folder.holder, clock, log };
+  await markStoragesForReview({ store, secrets });
+  const audit = openAuditLog({ store, clock, log });
+  return { store, secrets, ca, tokens, audit, installation, holder: folder.holder, clock, log };
 }
 
 /** Notifies listeners of changes, so that a new password is applied promptly. */

@@ -2,6 +2,7 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Route } from '../../api/route.ts';
+import { isKind, type StoredObject } from '../../engine/store.ts';
 import { isMap } from '../../model/schema/paths.ts';
 import type { PendingAudit } from '../../store/pendingAudit.ts';
 import type { AuditEntry } from '../auth/auditLog.ts';
@@ -96,9 +97,35 @@ function typeOf({ request, statusCode }: FastifyReply, route: AuditedRoute): Aud
   return statusCode < 400 || uncertain ? type : 'none';
 }
 
-const recordedFields = ({ body, query }: FastifyRequest): string =>
-  [body, query]
-    .flatMap((fields) => (isMap(fields) ? Object.entries(fields) : []))
-    .filter(([name]) => RECORDED_FIELDS.has(name))
+/** Formats fields as `name=value`. None of them may be secret. */
+export const fieldsText = (fields: object): string =>
+  Object.entries(fields)
+    .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`)
     .join(' ');
+
+const recordedFields = ({ body, query }: FastifyRequest): string =>
+  fieldsText(
+    Object.fromEntries(
+      [body, query]
+        .flatMap((fields) => (isMap(fields) ? Object.entries(fields) : []))
+        .filter(([name]) => RECORDED_FIELDS.has(name)),
+    ),
+  );
+
+/** The database, source and options of a Restore or a clone. Empty for other objects. */
+export function restoreDetail(object: StoredObject | null): string {
+  if (isKind(object, 'MongoDB')) return fieldsText({ dataSource: object.spec.dataSource });
+  if (!isKind(object, 'Restore')) return '';
+  const {
+    mongodbResourceRef: { name, namespace = object.metadata.namespace },
+    namespaces,
+    ...options
+  } = object.spec;
+  // The collections come last, because a long detail is cut off.
+  return fieldsText({
+    database: `${namespace}/${name}`,
+    ...options,
+    ...(namespaces.length > 0 && { namespaces }),
+  });
+}

@@ -22,6 +22,7 @@ const STATUS: Readonly<Record<string, number>> = {
   Conflict: 409,
   NotReady: 409,
   Refused: 409,
+  OriginalRunning: 409,
   Gone: 410,
   PreconditionFailed: 412,
   TooLarge: 413,

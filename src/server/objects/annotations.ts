@@ -10,8 +10,11 @@ import {
 import { REVISION_ANNOTATION } from '../../model/kinds/specRevision.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../model/kinds/storageSource.ts';
 import {
+  APPROVAL_ANNOTATION,
   KEPT_ANNOTATION,
+  ORIGINAL_ANNOTATION,
   RECORD_FAILURE_ANNOTATION,
+  RECORD_NOTES_ANNOTATION,
   WARNINGS_ANNOTATION,
 } from '../../mongodb/effects/core/names.ts';
 import { DRILLS_ANNOTATION } from '../../mongodb/plan/protection/drill/summary.ts';
@@ -27,6 +30,15 @@ const CONVERTED: ReadonlySet<string> = new Set([
 ]);
 /** Recomputed on every apply. */
 const COMPUTED: ReadonlySet<string> = new Set([WARNINGS_ANNOTATION, KEPT_ANNOTATION, REVISION_ANNOTATION]);
+/** The server changes these by itself, so an outdated value in an exported object causes no warning. */
+const REPORTED: ReadonlySet<string> = new Set([
+  DRILLS_ANNOTATION,
+  DISKS_ANNOTATION,
+  RECORD_FAILURE_ANNOTATION,
+  RECORD_NOTES_ANNOTATION,
+  ORIGINAL_ANNOTATION,
+  APPROVAL_ANNOTATION,
+]);
 
 type Annotations = Readonly<Record<string, string>>;
 
@@ -40,11 +52,7 @@ export function annotationsOf(
   const stored = Object.entries(current?.metadata.annotations ?? {});
   const before = Object.fromEntries(stored);
   const left = given.filter(
-    ([name, value]) =>
-      isOurs(name) &&
-      !COMPUTED.has(name) &&
-      ![DRILLS_ANNOTATION, DISKS_ANNOTATION, RECORD_FAILURE_ANNOTATION].includes(name) &&
-      before[name] !== value,
+    ([name, value]) => isOurs(name) && !COMPUTED.has(name) && !REPORTED.has(name) && before[name] !== value,
   );
   const kept = [
     ...found.filter((warning) => warning.once !== true),

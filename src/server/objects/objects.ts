@@ -38,6 +38,8 @@ import {
 import { deletedByChange, deletionWarnings } from './retention.ts';
 import { applySecret, type Outcome } from './secretDocuments.ts';
 import { recordSpecChange } from './specChanges.ts';
+import { approvalOnApply } from './storageApproval.ts';
+import { authorizeCredentials } from './storageCredentials.ts';
 import {
   certificateProblems,
   lacksCertificates,
@@ -204,6 +206,7 @@ async function applyOver(
   const converted = { kind: key.kind, metadata: key, spec: object.spec };
   authorizeDocument(conditions, converted, current);
   authorizeZerops(deps, conditions, converted);
+  await authorizeCredentials(deps, conditions, key.namespace, object);
   authorizeOptions(
     conditions,
     object.spec,
@@ -219,7 +222,11 @@ async function applyOver(
   // Warn at creation, while the name is easy to change.
   const takenNames =
     isDatabase && current === null ? await shardNamesTaken(deps.store, key, object.spec) : [];
-  const noted = { ...admitted, annotations: { ...admitted.annotations, ...versioned.annotations } };
+  const approval = approvalOnApply(key.namespace, object, current, conditions.by, deps.clock.now());
+  const noted = {
+    ...admitted,
+    annotations: { ...admitted.annotations, ...versioned.annotations, ...approval },
+  };
   const expected = dryRunResult(noted, current);
   const deletes = await deletedByChange(deps, current, expected.object);
   const warnings = [

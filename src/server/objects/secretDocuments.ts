@@ -2,12 +2,15 @@
 
 import type { SecretKeys } from '../../api/secrets.ts';
 import { notFound, type Problem, refused } from '../../base/error.ts';
+import type { Secret } from '../../base/secret.ts';
 import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { allows, type Identity } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
 import { passwordWarnings, snapshotUsing } from './backups.ts';
 import { refuseManagedSecret } from './managed.ts';
+import { noteDeletion, noteOrigin } from './secretOrigins.ts';
+import { refuseExposure } from './storageCredentials.ts';
 
 export type Outcome = 'created' | 'configured' | 'unchanged';
 
@@ -70,6 +73,11 @@ export async function applySecret(
     ...(await passwordWarnings(deps.store, secret)),
   ];
   if (dryRun || outcome === 'unchanged') return { outcome, warnings };
+  const pathOf = (key: string): string => namedSecret(namespace, name, key);
+  if (by !== null) {
+    await noteValues(deps, namespace, new Map(changed.map((key) => [pathOf(key), values[key] ?? null])), by);
+    for (const key of dropped) await noteDeletion(deps, pathOf(key));
+  }
   // Deletion is by prefix and may remove a longer key, so recheck the remaining keys.
   for (const key of dropped) await deps.secrets.delete(namedSecret(namespace, name, key));
   for (const key of dropped.length === 0 ? changed : await changedKeys(deps, secret)) {
@@ -77,6 +85,18 @@ export async function applySecret(
     if (value !== undefined) await deps.secrets.put(namedSecret(namespace, name, key), value);
   }
   return { outcome, warnings };
+}
+
+/** Call it before a caller's values are stored. Throws `Refused` if that would send an admin's value to an operator's server. */
+export async function noteValues(
+  deps: SecretDeps,
+  namespace: string,
+  values: ReadonlyMap<string, Secret<string> | null>,
+  by: Identity,
+): Promise<void> {
+  const origin = allows(by, 'admin', namespace) ? 'admin' : 'operator';
+  if (origin === 'admin') await refuseExposure(deps, namespace, [...values.keys()]);
+  for (const [path, value] of values) await noteOrigin(deps, path, value, origin);
 }
 
 async function changedKeys(deps: SecretDeps, secret: SecretDocument): Promise<readonly string[]> {
@@ -123,6 +143,7 @@ export async function removeSecret(deps: SecretDeps, namespace: string, name: st
       `secret ${namespace}/${name} holds the password of ${snapshot}`,
       'delete the snapshots first, or remove spec.encryption from the BackupStorage',
     );
+  for (const path of await deps.secrets.list(prefix)) await noteDeletion(deps, path);
   await deps.secrets.delete(prefix);
 }
 

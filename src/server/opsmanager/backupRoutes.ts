@@ -17,6 +17,7 @@ import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/back
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { derivedId } from '../core/records.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
+import { restoreDetail } from '../http/auditRequest.ts';
 import { applyDocument, deleteObject } from '../objects/objects.ts';
 import { presentObject } from '../objects/present.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
@@ -90,7 +91,11 @@ async function apply(call: ProjectCall, kind: string, spec: Loose, dryRun = fals
   const document = { apiVersion: API_VERSION, kind, metadata: { name }, spec };
   const conditions = { dryRun, by: null, manager: managerFor(project, kind) };
   const { object, outcome } = await applyDocument(deps, document, project.namespace, conditions);
-  Object.assign(audit, { changed: outcome !== 'unchanged', target: `${kind}/${name}` });
+  Object.assign(audit, {
+    changed: outcome !== 'unchanged',
+    target: `${kind}/${name}`,
+    detail: restoreDetail(object),
+  });
   check(object !== null, 'opsmanager', 'only a Secret is applied without an object');
   return presentObject(object);
 }

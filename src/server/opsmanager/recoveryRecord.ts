@@ -26,6 +26,7 @@ import { ApiError } from '../features/projects/errors.ts';
 import type { Project } from '../features/projects/projects.ts';
 import { projectKey, projectOf, projectSecrets } from '../features/projects/projects.ts';
 import { restoredProject } from '../features/projects/restored.ts';
+import { recreateObject } from '../objects/recreate.ts';
 import { databaseOf, ownObjects, owns } from './objects.ts';
 
 const SEALED_AS = 'opsmanager/recovery-record';
@@ -175,19 +176,11 @@ const forget = (store: Store, object: StoredObject): Promise<unknown> =>
   store.update(keyOf(object), { delete: true, finalizers: [] });
 
 async function put(store: Store, object: StoredObject): Promise<unknown> {
-  const { metadata, spec, status } = object;
-  const { uid, generation, creationTimestamp, labels, annotations, finalizers } = metadata;
+  const { metadata, spec } = object;
+  const { uid, labels, annotations } = metadata;
   const key = keyOf(object);
   const stored = await store.get(key);
   if (stored?.metadata.uid === uid) return store.update(key, { spec, labels, annotations });
   if (stored !== null) await forget(store, stored);
-  return store.create({
-    ...key,
-    labels,
-    annotations,
-    finalizers,
-    spec,
-    status,
-    original: { uid, generation, creationTimestamp },
-  });
+  return recreateObject(store, object);
 }

@@ -72,6 +72,12 @@ export function backupCommands(program: CliCommand): void {
     .option('--original-names', 'give the backups the names that they had, instead of generated ones')
     .run(action('importBackups'));
   backup
+    .subcommand(
+      'approve [storage]',
+      "let a storage keep the users' passwords and the CA's key, or list which do",
+    )
+    .run(async (c, _, name) => (await import('./approve.ts')).approve(c, name && bare(name)));
+  backup
     .subcommand('drill <database>', 'test a backup by restoring it into a scratch database')
     .waits(FINISH, '24h')
     .option('--name <name>', 'name of the RestoreDrill (default: generated)')
@@ -219,11 +225,13 @@ export function restoreCommands(program: CliCommand): void {
     .option('--from-namespace <name>', 'namespace that the database had (default: the current one)')
     .option('--members <number>', 'members of each replica set (default: as recorded)', parseCount)
     .addOption(pauseExpiry())
-    .option('--set-is-lost', 'confirm the loss of a replica set that Belay only backed up')
-    .option('--print', 'print the MongoDB instead of creating it, to edit it for -f')
+    .option('--set-is-lost', 'recover although the original may be running, and give up its later writes')
+    .option('--take-over', 'manage the members that still run, with their data, and restore nothing')
+    .option('--print', 'change nothing, and print the MongoDB to edit it for -f')
     .examples(
       'belay restore recover orders -f storage.yaml',
       'belay restore recover orders -f storage.yaml --trial --members 1',
+      'belay restore recover orders -f storage.yaml --take-over',
     )
     .run(async (c, o, name) => (await import('./recover.ts')).recover(c, o, bare(name)));
   restore

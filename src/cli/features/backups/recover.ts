@@ -8,13 +8,14 @@ import type { SourceDocument } from '../../../model/index.ts';
 import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { applicationChanges } from '../../../mongodb/plan/protection/recovery/applications.ts';
-import { getObject } from '../../core/connection/client.ts';
+import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, inform, printResult, warn } from '../../core/context.ts';
 import { readDocuments, refuse } from '../../core/display/reports.ts';
 import { inApplyOrder } from '../../core/input/batchReferences.ts';
 import type { WaitOptions } from '../../core/options.ts';
 import { asText, inLine } from '../../core/output.ts';
 import { applyDocument, untilReady, validateDocuments } from '../resources/apply.ts';
+import { documentsToApply, refersTo } from './recoverFiles.ts';
 
 /** The server lists the storage, and then checks the directory of the latest backup. */
 const SEARCH_TIMEOUT: Millis = 10 * MINUTE;
@@ -28,6 +29,7 @@ interface RecoverOptions extends WaitOptions {
   readonly trial?: boolean;
   readonly pauseExpiry?: boolean;
   readonly setIsLost?: boolean;
+  readonly takeOver?: boolean;
   readonly print?: boolean;
 }
 
@@ -68,12 +70,13 @@ function refuseForeignStorage(given: readonly SourceDocument[], storage: string,
 
 export async function recover(context: Context, options: RecoverOptions, name: string): Promise<void> {
   const { client, namespace, terminal } = context;
-  const { backup, fromNamespace, members, trial, pauseExpiry, setIsLost, print } = options;
+  const { backup, fromNamespace, members, trial, pauseExpiry, setIsLost, takeOver, print } = options;
+  if (takeOver && [fromNamespace, members, trial, pauseExpiry, setIsLost, print].some(Boolean))
+    throw usage('--take-over keeps the database as it is', 'combine it only with -f, --storage and --backup');
   const read = options.filename ? await readDocuments(context, options.filename) : [];
   const given = fromNamespace ? read.map((each) => movedDocument(each, fromNamespace, namespace)) : read;
   const declared = given.find((document) => isOfKind(document, 'MongoDB') && nameOf(document) === name);
   const storages = options.storage === undefined ? storagesIn(given, declared) : [options.storage];
-  const needed = given.filter((document) => isNeeded(document, name, print));
   for (const storage of storages) refuseForeignStorage(given, storage, namespace);
   const existing = await getObject(client, 'mongodb', namespace, name).catch(ignoring('NotFound'));
   if (existing && trial)
@@ -83,7 +86,10 @@ export async function recover(context: Context, options: RecoverOptions, name: s
       `run the trial in another namespace, with -n NAMESPACE --from-namespace ${fromNamespace ?? namespace}`,
     );
   // The control plane refuses an existing database, whose Secrets and users must then stay as they are.
-  if (!existing) await applyAll(context, trial ? needed.map(withReadOnlyStorage) : needed);
+  const chosen = existing ? [] : await documentsToApply(context, given, name);
+  const needed = trial ? chosen.map(withReadOnlyStorage) : chosen;
+  await applyAll(context, needed, print);
+  const pending = print && needed.length > 0 ? needed.map(({ value }) => mapAt(value)) : undefined;
 
   inform(context, `looking for the latest data of ${name} in BackupStorage ${formatList(storages)}`);
   const document = declared && mapAt(declared.value);
@@ -99,40 +105,94 @@ export async function recover(context: Context, options: RecoverOptions, name: s
         trial,
         pauseExpiry,
         setIsLost,
+        takeOver: dryRun ? undefined : takeOver,
+        pending,
         dryRun,
       },
       signal: AbortSignal.timeout(SEARCH_TIMEOUT),
     });
   const storage = await withLatestData(context, storages, (each) => request(each, true));
-  if (trial && !(await getObject(client, 'backupstorages', namespace, storage)).spec.readOnly)
+  if (trial && !print && !(await getObject(client, 'backupstorages', namespace, storage)).spec.readOnly)
     warn(context, `BackupStorage ${storage} lacks spec.readOnly, so its checks write test files`);
+  if (!(trial || print || takeOver || setIsLost))
+    inform(context, 'checking that the original has stopped, which can take two minutes');
   const recovery = await request(storage);
-  if (declared) inform(context, `the spec is that of ${declared.file}, and not the recorded one`);
+  if (declared)
+    inform(
+      context,
+      takeOver
+        ? `the spec is the recorded one; to change it, apply ${declared.file}`
+        : `the spec is that of ${declared.file}, and not the recorded one`,
+    );
   for (const note of recovery.notes) warn(context, note);
   if (print) return terminal.out(await asText(recovery.document, 'yaml'));
-  const source = `as of ${recovery.time}, from backup ${recovery.backup}`;
-  if (!options.wait)
-    return printResult(context, recovery, `mongodb/${name} is being recovered ${source}`, `mongodb/${name}`);
+  await report(context, options, name, recovery);
+}
+
+async function report(
+  context: Context,
+  { wait, timeout, trial, takeOver }: RecoverOptions,
+  name: string,
+  recovery: Recovery,
+): Promise<void> {
+  const { client, namespace } = context;
+  const { users, nextSteps = [] } = recovery;
+  const print = (result: object, lines: readonly string[]): Promise<void> =>
+    printResult(context, result, lines.map(inLine).join('\n'), `mongodb/${name}`);
+  const outcome = takeOver
+    ? 'taken over with its running members and all their data'
+    : `recovered as of ${recovery.time}, from backup ${recovery.backup}`;
+  if (!wait || nextSteps.length > 0)
+    return print(recovery, [
+      `mongodb/${name} is being ${outcome}`,
+      ...nextSteps.map((step) => `Next: ${step}`),
+    ]);
 
   const objects = await Promise.all([
     getObject(client, 'mongodb', namespace, name),
-    ...recovery.users.map((user) => getObject(client, 'mongodbusers', namespace, user)),
+    ...users.map((user) => getObject(client, 'mongodbusers', namespace, user)),
   ]);
-  await untilReady(context, objects, options.timeout);
+  await untilReady(context, objects, timeout);
   const changes = await changesAfter(context, name, recovery);
-  const lines = [
-    `mongodb/${name} Ready: recovered ${source}`,
-    ...recovery.users.map((user) => `mongodbusers/${user} Ready`),
+  const backupReady = belay(namespace, 'wait', 'mongodb', name, '--for', 'BackupReady');
+  await print({ ...recovery, applicationChanges: changes }, [
+    `mongodb/${name} Ready: ${outcome}`,
+    ...users.map((user) => `mongodbusers/${user} Ready`),
     ...(changes.length === 0
       ? ['Applications need no change.']
       : [`${trial ? 'To use this trial' : 'In the applications'}:`, ...changes.map((text) => `- ${text}`)]),
-    'System users, such as databaseAdmin, have new passwords.',
-    trial
-      ? `This trial has no backups. To end it, run: ${belay(namespace, 'delete', 'mongodb', name)}`
-      : `New writes are restorable after the next backup: ${belay(namespace, 'wait', 'mongodb', name, '--for', 'BackupReady')}`,
-  ];
-  const result = { ...recovery, applicationChanges: changes };
-  await printResult(context, result, lines.map(inLine).join('\n'), `mongodb/${name}`);
+    ...(takeOver
+      ? [`Its backups continue. To check them, run: ${backupReady}`]
+      : [
+          'System users, such as databaseAdmin, have new passwords.',
+          trial
+            ? `This trial has no backups. To end it, run: ${await endOfTrial(context, name, recovery)}`
+            : `New writes are restorable after the next backup: ${backupReady}`,
+        ]),
+  ]);
+}
+
+/** Also removes production's passwords. A generated one is deleted with its user. */
+async function endOfTrial(
+  { client, namespace }: Context,
+  name: string,
+  { restoredSecrets = [] }: Recovery,
+): Promise<string> {
+  const database = await getObject(client, 'mongodb', namespace, name);
+  const users = (await listAll(client, 'mongodbusers', namespace)).filter(
+    ({ spec: { mongodbResourceRef: owner } }) =>
+      owner.name === name && (owner.namespace ?? namespace) === namespace,
+  );
+  const secrets = restoredSecrets.filter((secret) =>
+    [database, ...users].some((each) => refersTo(each, secret)),
+  );
+  return Object.entries({
+    mongodb: [name],
+    mongodbusers: users.map(({ metadata }) => metadata.name),
+    secrets,
+  })
+    .flatMap(([kind, names]) => (names.length > 0 ? belay(namespace, 'delete', kind, ...names) : []))
+    .join(' && ');
 }
 
 /** Chooses among several storages. If none has the data, it is the first, whose error the recovery then reports. */
@@ -168,18 +228,16 @@ function storagesIn(
   );
 }
 
-/** The files may also declare other databases, which would start empty. */
-function isNeeded(document: SourceDocument, database: string, onlyPrints = false): boolean {
-  if (isOfKind(document, 'Secret') || isOfKind(document, 'BackupStorage')) return true;
-  const owner = textAt(document.value, 'spec', 'mongodbResourceRef', 'name');
-  return !onlyPrints && isOfKind(document, 'MongoDBUser') && owner === database;
-}
-
 /** Standard output is left to the result. */
-async function applyAll(context: Context, given: readonly SourceDocument[]): Promise<void> {
+async function applyAll(
+  context: Context,
+  given: readonly SourceDocument[],
+  onlyValidates = false,
+): Promise<void> {
   const documents = inApplyOrder(given, context.namespace);
   const { reports } = await validateDocuments(context, documents);
   if (reports.length > 0) await refuse(context, reports);
+  if (onlyValidates) return;
   const terminal = { ...context.terminal, out: (text: string) => inform(context, text) };
   for (const document of documents) {
     const result = await applyDocument({ ...context, terminal, quiet: true }, document, documents);

@@ -27,6 +27,8 @@ import type { DatabaseCas } from './databaseCas.ts';
 import {
   databaseCaSecret,
   importedKeySecret,
+  inheritedKeySecret,
+  inheritedProofSecret,
   keyFileSecret,
   keyFilesSecret,
   memberCertificateSecret,
@@ -60,10 +62,8 @@ export interface MemberCertificate {
 }
 
 /** What a recovered database takes over from the lost one. It is a sealed secret, named after the backup of `spec.dataSource`. */
-export interface Inheritance {
+export interface Inheritance extends Omit<Recovered, 'keepsCa'> {
   readonly ca?: string | undefined;
-  readonly addresses: readonly string[];
-  readonly avoided?: readonly string[];
 }
 
 /** One instance per control plane. It caches no secrets. */
@@ -121,11 +121,16 @@ export class Credentials {
     return new Secret(renderKeyfile(texts));
   }
 
-  /** A rotated key is derived, so a store that was restored from before the rotation still has it. */
   async #key(uid: string, id: string): Promise<Secret<string>> {
     if (id === ORIGINAL_KEY) return this.#existing(keyFileSecret(uid));
     if (isImportedKey(id)) return this.importedKey(uid);
-    return derive(await this.#existing(ownerKeySecret(uid)), `keyfile ${id}`);
+    return this.rotatedKey(uid, id);
+  }
+
+  /** It is derived, so a store that was restored from before the rotation still has it. */
+  async rotatedKey(uid: string, id: string): Promise<Secret<string>> {
+    const inherited = await this.#secrets.get(inheritedKeySecret(uid, id));
+    return inherited ?? derive(await this.#existing(ownerKeySecret(uid)), `keyfile ${id}`);
   }
 
   /** Stores the key of an adopted replica set. Of two keys it takes the last, which a rotation would keep. */
@@ -327,7 +332,8 @@ export class Credentials {
 
   async marker(installation: string, uid: string, member: string, hostname: string): Promise<OwnerMarker> {
     const key = await this.#existing(ownerKeySecret(uid));
-    const proof = this.#proof(key, installation, uid, member, hostname);
+    const inherited = await this.#secrets.get(inheritedProofSecret(uid, member));
+    const proof = inherited?.reveal() ?? this.#proof(key, installation, uid, member, hostname);
     return { installation, clusterUid: uid, member, hostname, proof };
   }
 
@@ -337,9 +343,12 @@ export class Credentials {
     const key = await this.#secrets.get(ownerKeySecret(uid));
     if (key === null) return false;
     const { installation, member, hostname } = marker;
-    const wanted = Buffer.from(this.#proof(key, installation, uid, member, hostname));
     const given = Buffer.from(marker.proof);
-    const genuine = wanted.length === given.length && timingSafeEqual(wanted, given);
+    const matches = (proof: string | undefined): boolean =>
+      proof?.length === given.length && timingSafeEqual(Buffer.from(proof, 'latin1'), given);
+    const genuine =
+      matches(this.#proof(key, installation, uid, member, hostname)) ||
+      matches((await this.#secrets.get(inheritedProofSecret(uid, member)))?.reveal());
     if (genuine) this.#genuine.set(marker, uid);
     return genuine;
   }

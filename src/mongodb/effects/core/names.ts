@@ -37,6 +37,12 @@ export const keyFilesSecret = (uid: string, storage: string, directory: string):
 export const importedKeySecret = (uid: string): string => `clusters/${uid}/imported-key`;
 /** HMAC key behind the owner markers and the rotated keyfile keys. It never leaves the control plane. */
 export const ownerKeySecret = (uid: string): string => `clusters/${uid}/owner-key`;
+/** After a take-over: a rotated key and a marker's proof, which came from the lost owner key. */
+export const inheritedKeySecret = (uid: string, id: string): string => `clusters/${uid}/inherited-keys/${id}`;
+export const inheritedProofSecret = (uid: string, member: string): string =>
+  `clusters/${uid}/inherited-proofs/${member}`;
+/** Prefix of the digests of the records that were last written to each location. */
+export const recordWrites = (uid: string): string => `clusters/${uid}/records/`;
 export const systemPasswordSecret = (uid: string, user: string): string => `clusters/${uid}/users/${user}`;
 /** The prefix of the system users' names, if they have one. */
 export const userPrefixSecret = (uid: string): string => `clusters/${uid}/user-prefix`;
@@ -74,6 +80,12 @@ export const VALIDATED_ANNOTATION = 'belay.dev/validated';
 
 /** On a MongoDB: why its record on a storage could not be updated. */
 export const RECORD_FAILURE_ANNOTATION = 'belay.dev/record-failure';
+/** On a MongoDB: a JSON array of `RecordNote`. */
+export const RECORD_NOTES_ANNOTATION = 'belay.dev/record-notes';
+/** On a recovered MongoDB: the signs that its original runs. */
+export const ORIGINAL_ANNOTATION = 'belay.dev/original-running';
+/** On a BackupStorage: the digest of the location that may get secrets, and who has approved it. */
+export const APPROVAL_ANNOTATION = 'belay.dev/approved';
 
 /** `project ID` or `organisation ID`. Documents cannot set it. */
 export const MANAGER_ANNOTATION = 'belay.dev/managed-by';

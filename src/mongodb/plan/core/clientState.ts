@@ -17,6 +17,14 @@ export interface Recovered {
   /** For a trial, the addresses of the lost database. No member takes their ports, so that its clients cannot write to the trial. */
   readonly avoided?: readonly string[];
   readonly keepsCa: boolean;
+  /** Where the lost database would show if it ran again. A trial has none. */
+  readonly original?: {
+    readonly storage: string;
+    readonly directory: string;
+    readonly connectionString?: string | undefined;
+    /** Absent without TLS. */
+    readonly caPem?: string | undefined;
+  };
 }
 
 export interface ClientState {

@@ -14,9 +14,11 @@ import {
 import { encodeUserInfo } from '../../../mongodb/effects/core/connection.ts';
 import { newPassword } from '../../../mongodb/effects/core/credentials.ts';
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
+import type { Identity } from '../../../security/grants.ts';
 import { normalize } from '../../../security/scram.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { checkManager } from '../../objects/managed.ts';
+import { noteValues } from '../../objects/secretDocuments.ts';
 
 const CONFIRM_WITHIN: Millis = 15 * SECOND;
 const POLL: Millis = 250;
@@ -26,10 +28,13 @@ export async function resetPassword(
   deps: ApiDeps,
   user: StoredObject<'MongoDBUser'>,
   given: string | undefined,
+  by: Identity | null,
 ): Promise<boolean> {
   const password = secret(given ?? newPassword());
   normalize(password.reveal());
-  await deps.secrets.put(await replaceableSecret(deps, user), password);
+  const path = await replaceableSecret(deps, user);
+  if (by !== null) await noteValues(deps, user.metadata.namespace, new Map([[path, password]]), by);
+  await deps.secrets.put(path, password);
   return isApplied(deps, user, password);
 }
 

@@ -10,7 +10,7 @@ export const connectionRoutes = (deps: ApiDeps): readonly Endpoint[] =>
     readConnection: async ({ key }) => connectionOf(deps, await getObject(deps, key('MongoDB')), undefined),
     readConnectionWithPassword: async ({ key, body }) =>
       connectionOf(deps, await getObject(deps, key('MongoDB')), body.user),
-    resetPassword: async ({ key, body }) => ({
-      applied: await resetPassword(deps, await getObject(deps, key('MongoDBUser')), body.password),
+    resetPassword: async ({ key, body, identity }) => ({
+      applied: await resetPassword(deps, await getObject(deps, key('MongoDBUser')), body.password, identity),
     }),
   });

@@ -9,7 +9,7 @@ import * as shared from './installationChecks.ts';
 import { memory } from './memoryCheck.ts';
 import { type Database, fullName, type Installation } from './observe.ts';
 import * as oneMachine from './oneMachine.ts';
-import { backupCopies, readBack } from './storageChecks.ts';
+import { backupCopies, backupSecrets, readBack } from './storageChecks.ts';
 
 const MAX_FINDINGS = 20;
 
@@ -50,6 +50,7 @@ const CHECKS = {
   deletion: ['deletion protection is on', each(database.deletion)],
   'recovery-point': ['recent writes can be restored', each(database.recoveryPoint)],
   'backup-copies': ['the backups survive the loss of a storage or its keys', each(backupCopies)],
+  'backup-secrets': ['secrets go to approved storages, which no other namespace shares', each(backupSecrets)],
   drill: ['a recent drill succeeded, and the next is scheduled', each(database.drill)],
   alerts: ['a tested destination gets all alerts', shared.alerts],
   'state-backup': ['the control plane has a current backup', shared.stateBackup],

@@ -74,3 +74,11 @@ export function readBack(
     };
   });
 }
+
+export const backupSecrets = ({ status }: Database): readonly ProductionFinding[] =>
+  (status?.problems ?? [])
+    .filter(({ code }) => ['StorageNotApproved', 'StorageNotReviewed', 'StorageShared'].includes(code))
+    .map(({ message, remedies = [] }) => ({
+      message,
+      fix: remedies.map(({ description }) => description).join('; '),
+    }));

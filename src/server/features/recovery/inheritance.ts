@@ -1,79 +1,209 @@
-/** Puts back what a record has besides the database's spec. Nothing that is in use is replaced, so a recovery can be repeated. */
+/** Puts back what a record has besides the database's spec. Nothing that somebody has set or deleted is replaced, so a recovery can be repeated. */
 
-import { asBelayError } from '../../../base/error.ts';
+import type { Recovery } from '../../../api/recovery.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { asBelayError, permanent } from '../../../base/error.ts';
 import { secret } from '../../../base/secret.ts';
 import { listAll } from '../../../engine/listAll.ts';
-import type { ObjectKey } from '../../../engine/store.ts';
+import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
-import { passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import { credentialSecret, passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import type { Inheritance } from '../../../mongodb/effects/core/credentials.ts';
-import { NAMED_SECRETS, recoverySecrets } from '../../../mongodb/effects/core/names.ts';
+import { NAMED_SECRETS, namedSecret, recoverySecrets } from '../../../mongodb/effects/core/names.ts';
+import { pathOf } from '../../../mongodb/effects/core/objectIndex.ts';
+import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { addressesIn } from '../../../mongodb/plan/protection/recovery/applications.ts';
 import type { DatabaseRecord } from '../../../mongodb/plan/protection/recovery/record.ts';
+import { secretNamesIn } from '../../../mongodb/plan/protection/recovery/record.ts';
+import { type Identity, requireRole } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
+import { noteOrigin, secretOrigin } from '../../objects/secretOrigins.ts';
+import { approvalOf, storagePasswordOf } from '../../objects/storageApproval.ts';
+import { refuseExposure } from '../../objects/storageCredentials.ts';
 import type { StoredRecord } from './recordFile.ts';
+import { type Actor, auditSecrets, CONTROL_PLANE } from './secretAudit.ts';
+import type { RecoverySource } from './source.ts';
 
 type Database = Omit<ObjectKey, 'kind'>;
 
-/** Returns the names of the Secrets that already have another value. */
-export async function restoreSecrets(
-  { secrets }: Pick<ApiDeps, 'secrets'>,
-  namespace: string,
-  record: Pick<DatabaseRecord, 'secrets'>,
-): Promise<readonly string[]> {
-  const pathOf = (key: string): string => `${NAMED_SECRETS}${namespace}/${key}`;
-  const nameOf = (key: string): string => key.slice(0, key.indexOf('/'));
-  const missing: [key: string, value: string][] = [];
-  const differing: string[] = [];
+type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'audit'>;
+
+/** The request that asks for a recovery. */
+export interface Caller {
+  readonly by: Identity;
+  readonly actor: Actor;
+}
+
+/** The record says itself whose it is, because its file may have been copied to another directory. */
+const homeOf = (record: DatabaseRecord): string => textAt(record.database, 'metadata', 'namespace') ?? '';
+
+/**
+ * The rule for every use of a record: it needs an admin of the namespace that it comes from, and of the one that it goes to.
+ * Without a caller, the admin's approval of the storage stands for that, within one namespace. Throws `Forbidden`.
+ */
+export async function authorizeRecord(
+  deps: Pick<Deps, 'secrets'>,
+  { record, storage }: RecoverySource,
+  caller?: Caller,
+): Promise<void> {
+  if (typeof record === 'string') return;
+  const { namespace, name } = storage.metadata;
+  if (caller !== undefined) {
+    for (const each of [namespace, homeOf(record)])
+      requireRole(caller.by, 'admin', each, 'Use the record of a database');
+    return;
+  }
+  if (homeOf(record) !== namespace)
+    throw permanent(
+      'Forbidden',
+      'its record is from another namespace, so an admin of both must run belay restore recover',
+    );
+  const approval = await approvalOf(deps, storage, await storagePasswordOf(deps, storage));
+  if (approval === 'NotApproved' && secretNamesIn(record).length > 0)
+    throw permanent(
+      'Forbidden',
+      `its record has secrets, so an admin must first run: ${belay(namespace, 'backup', 'approve', name)}`,
+    );
+}
+
+const secretOf = (key: string): string => key.slice(0, key.indexOf('/'));
+const secretsAmong = (keys: readonly string[]): string[] => [...new Set(keys.map(secretOf))];
+const pathIn = (namespace: string, key: string): string => `${NAMED_SECRETS}${namespace}/${key}`;
+
+/** Sorts the recorded keys by what has become of them. Those with the recorded value are left out. */
+async function compareSecrets(
+  deps: Deps,
+  database: Database,
+  record: DatabaseRecord,
+): Promise<Record<'missing' | 'changed' | 'deleted', readonly string[]>> {
+  const { namespace } = database;
+  // A MongoDBUser that is applied with its database gets a new password at once, while the applications have the recorded one.
+  const generated = (await listAll(deps.store, 'MongoDBUser', { namespace }))
+    .filter(
+      (user) =>
+        user.spec.passwordSecretKeyRef === undefined && pathOf(databaseKeyOf(user)) === pathOf(database),
+    )
+    .map(passwordSecret);
+  const [missing, changed, deleted]: [string[], string[], string[]] = [[], [], []];
   for (const [key, value] of Object.entries(record.secrets)) {
-    const stored = await secrets.get(pathOf(key));
-    if (stored === null) missing.push([key, value]);
-    else if (stored.reveal() !== value) differing.push(key);
+    const path = pathIn(namespace, key);
+    const stored = await deps.secrets.get(path);
+    if (stored?.reveal() === value) continue;
+    const origin = await secretOrigin(deps, path, stored);
+    // A password that has been in use has a connection string beside it.
+    const isUnused =
+      generated.includes(path) &&
+      origin === null &&
+      (await deps.secrets.get(namedSecret(namespace, secretOf(key), 'connectionString.standard'))) === null;
+    if (origin === 'deleted') deleted.push(key);
+    else (stored === null || isUnused ? missing : changed).push(key);
   }
   // The recorded CA must not be added to a Secret that has a new certificate.
-  for (const [key, value] of missing)
-    if (!differing.includes(`${nameOf(key)}/tls.crt`)) await secrets.put(pathOf(key), secret(value));
-  return [...new Set(differing.map(nameOf))];
-}
-
-/** A MongoDBUser that is applied with its database gets a new password at once, while the applications have the recorded one. */
-export async function restoreGeneratedPasswords(
-  { store, secrets }: Pick<ApiDeps, 'store' | 'secrets'>,
-  { namespace, name }: Database,
-  record: Pick<DatabaseRecord, 'secrets'>,
-): Promise<void> {
-  for (const user of await listAll(store, 'MongoDBUser', { namespace })) {
-    const path = passwordSecret(user);
-    const isGenerated =
-      user.spec.passwordSecretKeyRef === undefined && user.spec.mongodbResourceRef.name === name;
-    const recorded = path && record.secrets[path.slice(`${NAMED_SECRETS}${namespace}/`.length)];
-    if (isGenerated && path && recorded) await secrets.put(path, secret(recorded));
-  }
-}
-
-/** The database takes the CA when it is created from this backup. A trial needs other ports, or applications would write to it. */
-export function prepareInheritance(
-  { secrets }: Pick<ApiDeps, 'secrets'>,
-  { namespace, name }: Database,
-  { backup, ports }: { readonly backup: string; readonly ports: 'same' | 'other' | 'any' },
-  { ca, connection }: DatabaseRecord,
-): Promise<void> {
-  const earlier = addressesIn(connection.connectionString);
-  const inheritance: Inheritance = {
-    ca,
-    addresses: ports === 'same' ? earlier : [],
-    ...(ports === 'other' && { avoided: earlier }),
+  return {
+    missing: missing.filter((key) => !changed.includes(`${secretOf(key)}/tls.crt`)),
+    changed,
+    deleted,
   };
-  return secrets.put(recoverySecrets(namespace, name) + backup, secret(JSON.stringify(inheritance)));
+}
+
+/** `replace` takes the old ports. A trial needs others, or applications would write to it. A container has a fixed port. */
+type Purpose = { readonly caller?: Caller } & (
+  | { readonly mode: 'replace' | 'trial' | 'container'; readonly backup: string }
+  | { readonly mode: 'takeOver' }
+);
+
+type Inherited = Pick<Recovery, 'changedSecrets' | 'restoredSecrets' | 'earlierConnection' | 'notes'>;
+
+/** The only way in which the secrets of a record enter the store. The database takes the CA when it is created from `backup`. */
+export async function inherit(
+  deps: Deps,
+  database: Database,
+  source: RecoverySource,
+  purpose: Purpose,
+): Promise<Inherited> {
+  await authorizeRecord(deps, source, purpose.caller);
+  const { record } = source;
+  const inherited =
+    typeof record === 'string'
+      ? { changedSecrets: [], notes: [] }
+      : await restoreSecrets(deps, database, { ...source, record }, purpose);
+  if (purpose.mode !== 'takeOver') {
+    const inheritance = JSON.stringify(inheritanceOf(source, purpose.mode));
+    await deps.secrets.put(
+      recoverySecrets(database.namespace, database.name) + purpose.backup,
+      secret(inheritance),
+    );
+  }
+  return inherited;
+}
+
+async function restoreSecrets(
+  deps: Deps,
+  database: Database,
+  { record, storage, backup }: RecoverySource & { readonly record: DatabaseRecord },
+  { caller, mode }: Purpose,
+): Promise<Inherited> {
+  const { namespace } = database;
+  const { missing, changed, deleted } = await compareSecrets(deps, database, record);
+  await refuseExposure(
+    deps,
+    namespace,
+    missing.map((key) => pathIn(namespace, key)),
+  );
+  const secrets = Object.fromEntries(Object.entries(record.secrets).filter(([key]) => missing.includes(key)));
+  for (const each of new Set([namespace, homeOf(record)]))
+    await auditSecrets(deps, caller?.actor ?? CONTROL_PLANE, {
+      action: 'importSecrets',
+      database: { ...database, namespace: each },
+      direction: `from BackupStorage ${storage.metadata.name} (${backup.status.destination}) into namespace ${namespace}`,
+      names: secretNamesIn({
+        secrets,
+        ca: record.ca,
+        handover: mode === 'takeOver' ? record.handover : undefined,
+      }),
+    });
+  for (const [key, value] of Object.entries(secrets)) {
+    if (mode === 'trial') await noteOrigin(deps, pathIn(namespace, key), secret(value), 'trial');
+    await deps.secrets.put(pathIn(namespace, key), secret(value));
+  }
+  return {
+    earlierConnection: record.connection,
+    changedSecrets: secretsAmong(changed),
+    restoredSecrets: secretsAmong(missing),
+    notes: [
+      ...secretsAmong(deleted).map(
+        (name) => `Secret ${name} does not return, because it was deleted; if it is needed, apply it`,
+      ),
+      ...(record.withheld
+        ? ["the record has no secrets, so the users' Secrets and the CA do not return"]
+        : []),
+    ],
+  };
+}
+
+function inheritanceOf({ record, storage, backup }: RecoverySource, mode: Purpose['mode']): Inheritance {
+  const { ca, connection } = typeof record === 'string' ? {} : record;
+  const earlier = addressesIn(connection?.connectionString ?? '');
+  if (mode === 'trial') return { ca, addresses: [], avoided: earlier };
+  const original = {
+    storage: storage.metadata.name,
+    directory: backup.status.prefix ?? '',
+    connectionString: connection?.connectionString,
+    caPem: connection?.tls ? connection.caPem : undefined,
+  };
+  if (mode === 'replace') return { ca, addresses: earlier, original };
+  // The storage of a container's trial is read-only, and its original is meant to run.
+  return { ca, addresses: [], ...(!storage.spec.readOnly && { original }) };
 }
 
 /** Creates the recorded MongoDBUsers whose names are free. Returns their names, and a note for each that is not managed now. */
 export async function restoreUsers(
-  { store }: Pick<ApiDeps, 'store'>,
+  { store, secrets }: Pick<Deps, 'store' | 'secrets'>,
   { namespace, name: database }: Database,
-  record: Pick<DatabaseRecord, 'users' | 'otherUsers'>,
+  record: StoredRecord,
   create: (document: Loose) => Promise<unknown>,
 ): Promise<{ readonly users: readonly string[]; readonly notes: readonly string[] }> {
+  if (typeof record === 'string') return { users: [], notes: [] };
   const unmanaged = (name: string, cause: string): string =>
     `MongoDBUser ${name} was not created, but its database user keeps its password: ${cause}`;
   const users: string[] = [];
@@ -84,6 +214,12 @@ export async function restoreUsers(
     if (existing?.spec.mongodbResourceRef.name === database) continue;
     const metadata = { ...mapAt(user, 'metadata'), namespace };
     const spec = { ...mapAt(user, 'spec'), mongodbResourceRef: { name: database } };
+    // Without its Secret, the MongoDBUser would never be Ready, or would replace the password that the applications have.
+    const path = credentialSecret({ metadata, spec } as StoredObject<'MongoDBUser'>);
+    if (path !== null && (await secrets.get(path)) === null) {
+      notes.push(unmanaged(name, 'its Secret is missing'));
+      continue;
+    }
     await create({ ...user, metadata, spec }).then(
       () => users.push(name),
       (error) => notes.push(unmanaged(name, asBelayError(error).message)),

@@ -1,14 +1,17 @@
 /** Finds the data of a new database whose `spec.dataSource` is optional. */
 
+import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, permanent } from '../../../base/error.ts';
+import { formatList } from '../../../base/units.ts';
 import type { FindOwnData } from '../../../mongodb/effects/core/work.ts';
 import { byReach, latestTargetOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { copiesOf } from '../../../mongodb/plan/protection/backup/destinations.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { prepareInheritance, restoreGeneratedPasswords, restoreSecrets } from './inheritance.ts';
+import { authorizeRecord, inherit } from './inheritance.ts';
+import { signsOfMembers } from './original.ts';
 import { findRecoverySource, importSource, type RecoverySource } from './source.ts';
 
-type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'agents'>;
+type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'agents' | 'audit' | 'informer'>;
 type Search = Parameters<FindOwnData>[0];
 
 async function findOn(
@@ -40,19 +43,32 @@ async function findLatest(deps: Deps, search: Search, mainStorage: string): Prom
   return latest;
 }
 
+async function refuseRunningMembers(
+  deps: Deps,
+  { desired: { namespace, name } }: Search,
+  source: RecoverySource,
+): Promise<void> {
+  await authorizeRecord(deps, source);
+  const signs = await signsOfMembers(deps, source);
+  if (signs.length === 0) return;
+  const remove = belay(namespace, 'delete', 'mongodb', name, '--keep-backups');
+  const recover = belay(namespace, 'restore', 'recover', name, '--storage', source.storage.metadata.name);
+  throw permanent(
+    'OriginalRunning',
+    `its original seems to be running still: ${formatList(signs)}. To take it over or give it up, run ${remove}, and then ${recover}`,
+  );
+}
+
 export const ownDataFinder =
   (deps: Deps): FindOwnData =>
   async (search, storageName) => {
     const { namespace, name, kubernetes } = search.desired;
     const source = await findLatest(deps, search, storageName);
     if (source === null) return null;
+    if (kubernetes === undefined) await refuseRunningMembers(deps, search, source);
     // In Kubernetes, the original names belong to the Backup resources.
     const backup = await importSource(deps, source, { keepsNames: kubernetes !== undefined });
-    const { record } = source;
-    if (kubernetes === undefined && typeof record !== 'string') {
-      await restoreSecrets(deps, namespace, record);
-      await restoreGeneratedPasswords(deps, { namespace, name }, record);
-      await prepareInheritance(deps, { namespace, name }, { backup, ports: 'same' }, record);
-    }
+    if (kubernetes === undefined)
+      await inherit(deps, { namespace, name }, source, { mode: 'replace', backup });
     return { backup, ...latestTargetOf(source.backup) };
   };

@@ -1,7 +1,4 @@
-/**
- * Collects the record of a database. It has the secrets with which applications continue unchanged. It lacks the keyfile and
- * the system passwords, so that the old members cannot join the recovered database, and the keys of all storages.
- */
+/** Collects the record of a database. It has the secrets with which applications continue unchanged, but never those of a storage. */
 
 import type { StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
@@ -9,6 +6,10 @@ import { editable } from '../../../model/schema/editable.ts';
 import { credentialSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import { databaseCaSecret, NAMED_SECRETS, namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { pathOf } from '../../../mongodb/effects/core/objectIndex.ts';
+import {
+  keySecretsOf,
+  passwordSecretOf,
+} from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import {
   certificateSecret,
   clusterCertificateSecret,
@@ -19,11 +20,11 @@ import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import type { CertificateAuthority } from '../../../security/types.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { connectionOf } from '../connections/service.ts';
+import { type HandoverDeps, handoverPrefixes, sealHandover } from './handover.ts';
 
-export interface ContentDeps extends Pick<ApiDeps, 'store' | 'secrets'> {
+export interface ContentDeps extends HandoverDeps, Pick<ApiDeps, 'store'> {
   /** The control plane's. */
   readonly ca: CertificateAuthority;
-  readonly databaseCas: { load(uid: string): Promise<CertificateAuthority> };
 }
 
 export interface RecordContent {
@@ -54,12 +55,35 @@ const wasRefused = ({ status }: StoredObject<'MongoDBUser'>): boolean =>
 const documentOf = (object: StoredObject): DatabaseRecord['database'] =>
   editable({ ...object, apiVersion: API_VERSION });
 
+/** In pods, the spec and the Secrets are Kubernetes resources. A paused database may have the spec of a restored store. */
+export const isRecorded = ({ metadata, spec }: StoredObject<'MongoDB'>): boolean =>
+  metadata.deletionTimestamp === null && spec.kubernetes === undefined && !spec.paused;
+
+/** Also compares the values, because a MongoDBUser copies its password to its connection string Secret. */
+export async function withoutStorageSecrets(
+  { informer, secrets }: Pick<ApiDeps, 'informer' | 'secrets'>,
+  namespace: string,
+  values: DatabaseRecord['secrets'],
+): Promise<DatabaseRecord['secrets']> {
+  const paths = informer
+    .all('BackupStorage')
+    .filter(({ metadata }) => metadata.namespace === namespace)
+    .flatMap((storage) => [keySecretsOf(storage), passwordSecretOf(storage) ?? []].flat());
+  const forbidden = await Promise.all(paths.map(async (path) => (await secrets.get(path))?.reveal()));
+  return Object.fromEntries(
+    Object.entries(values).filter(
+      ([key, value]) => !paths.includes(`${NAMED_SECRETS}${namespace}/${key}`) && !forbidden.includes(value),
+    ),
+  );
+}
+
 /** Throws `NotReady` while the database has no address. */
 export async function recordContent(
   deps: ContentDeps,
   database: StoredObject<'MongoDB'>,
   state: State,
   allUsers: readonly StoredObject<'MongoDBUser'>[],
+  withheld: DatabaseRecord['withheld'],
 ): Promise<RecordContent> {
   const desired = desiredFrom(database);
   const { namespace } = desired;
@@ -88,15 +112,21 @@ export async function recordContent(
   // A database of Belay 0.1.0 may still use the control plane's CA, whose key must stay in the store.
   const isShared = deps.ca.authority.trust.includes(authority.authority.issuer);
   const ca = usesCa && !isShared ? await deps.secrets.get(databaseCaSecret(state.uid)) : null;
+  const record = {
+    database: documentOf(database),
+    users: own.map(documentOf),
+    otherUsers: users.filter((user) => !own.includes(user)).map(({ metadata }) => pathOf(metadata)),
+    connection,
+  };
+  if (withheld !== undefined) return { record: { ...record, secrets: {}, withheld }, sources: [] };
+  const canHandOver = !isShared && database.spec.platform === 'hosts';
   return {
     record: {
-      database: documentOf(database),
-      users: own.map(documentOf),
-      otherUsers: users.filter((user) => !own.includes(user)).map(({ metadata }) => pathOf(metadata)),
-      secrets,
+      ...record,
+      secrets: await withoutStorageSecrets(deps, namespace, secrets),
       ...(ca && { ca: ca.reveal() }),
-      connection,
+      ...(canHandOver && { handover: await sealHandover(deps, database, state) }),
     },
-    sources: [...named, databaseCaSecret(state.uid)],
+    sources: [...named, ...handoverPrefixes(state.uid)],
   };
 }

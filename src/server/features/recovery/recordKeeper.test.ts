@@ -1,103 +1,166 @@
-/** The keeper on a real directory. The rig's database has no backups, so the test adds them to what the keeper sees. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { Decrypter } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
-import { admitted, appUser, clusterKey, create, replicaSet } from '../../../../test/support/effects/rig.ts';
-import { makeApi } from '../../../../test/support/server/rig.ts';
-import { runStorageCommand } from '../../../backup/stored/run.ts';
-import { secret } from '../../../base/secret.ts';
-import { HOUR, MINUTE } from '../../../base/units.ts';
-import { databaseCaSecret, namedSecret } from '../../../mongodb/effects/core/names.ts';
-import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
-import type { StorageCommand, StorageResult } from '../../../protocol/storageCommands.ts';
-import { openCertificateAuthority } from '../../../security/ca.ts';
-import { stateOf } from '../../objects/scene.ts';
-import { readRecord } from './recordFile.ts';
-import { RecordKeeper } from './recordKeeper.ts';
+import {
+  backedUp,
+  bucket,
+  bucketSecret,
+  MAIN,
+  makeRecords,
+  secretDocument,
+  shop,
+  shopUser,
+} from '../../../../test/support/server/records.ts';
+import { encryptWithPassword } from '../../../backup/archive/age.ts';
+import { MINUTE } from '../../../base/units.ts';
+import { recordNoteProblems, secretNamesIn } from '../../../mongodb/plan/protection/recovery/record.ts';
+import { markStoragesForReview } from './approvals.ts';
+import { cleanEarlierRecords } from './earlierRecords.ts';
 
-const APP_PASSWORD = namedSecret('default', 'app', 'password');
-const STORAGE_PASSWORD = namedSecret('default', 'key', 'password');
+const SECRETS = { 'app/password': 'canary-app' };
+const NEW_PASSWORD = secretDocument('app', { password: 'second' });
+const [TEAM_SECRET, TEAM] = [bucketSecret('team', 'known'), bucket('team')];
+const WITH_COPY = shop(backedUp({ copies: [{ storage: 'team' }] }));
+const TURNED_OFF = bucket('main', {
+  encryption: { passwordSecretKeyRef: { name: 'main' }, recordSecrets: false },
+});
 
-test('the record precedes the first backup, follows a password, survives a mistyped one, reports a failure, and is repaired', async () => {
-  const api = await makeApi();
-  const path = mkdtempSync(join(tmpdir(), 'belay-record-'));
-  onTestFinished(() => api.close().then(() => rmSync(path, { recursive: true })));
-  const { store, clock } = api;
-  const { engine, secrets, provider } = api.control;
-  const setSecret = (name: string, value: string): Promise<void> =>
-    secrets.put(name, secret(value)).then(() => provider.secretChanged(name));
-  await setSecret(APP_PASSWORD, 'first');
-  await setSecret(STORAGE_PASSWORD, 'right');
-  const created = await create(store, 'MongoDB', 'orders', replicaSet());
-  await create(store, 'MongoDBUser', 'app', appUser({ passwordSecretKeyRef: { name: 'app' } }));
-  await clock.advance(5 * MINUTE);
-  const { backupPrefix } = await stateOf({ store }, desiredFrom(created));
-  const ca = await openCertificateAuthority(secrets, clock, { organization: 'Belay' });
-  // As during the rotation away from the control plane's CA.
-  await setSecret(databaseCaSecret(created.metadata.uid), 'the key of the control plane');
-
-  const storage = { type: 'filesystem', path } as const;
-  const storages = {
-    resolveRepository: async () => ({ storage, password: (await secrets.get(STORAGE_PASSWORD))! }),
-    run: async (command: StorageCommand): Promise<StorageResult> => {
-      if (command.kind !== 'list') return runStorageCommand(command, MINUTE);
-      const problem = command.snapshots?.password?.reveal() === 'right' ? undefined : 'wrong password';
-      return { ok: true, found: [{ backups: [{ type: 'snapshot', problem }] }] } as never;
-    },
+test('the record follows a password, and the audit log has each export once', async () => {
+  const rig = await makeRecords();
+  expect(await rig.record('main')).toMatchObject({
+    secrets: SECRETS,
+    ca: expect.stringContaining('PRIVATE KEY'),
+  });
+  await rig.snapshot();
+  await rig.apply([NEW_PASSWORD]);
+  expect((await rig.record('main')).secrets).toEqual({ 'app/password': 'second' });
+  const row = {
+    type: 'secret-read',
+    namespace: 'a',
+    detail: expect.stringMatching(/main.invalid.*app\/password, the CA's key/),
   };
-  const spec = admitted('MongoDB', 'orders', replicaSet({ backup: { storage: 'main' } }));
-  const withBackups = () => ({ ...engine.informer.get(clusterKey('orders')), spec });
-  const storageObject = {
-    metadata: { namespace: 'default' },
-    spec: { encryption: { passwordSecretKeyRef: { name: 'key', key: 'password' } } },
-    status: { phase: 'Ready' },
-  };
-  const backup = {
-    metadata: { namespace: 'default' },
-    spec: { mongodbResourceRef: { name: 'orders' } },
-    status: { state: 'Running', storage: 'main', prefix: backupPrefix },
-  };
-  const informer = {
-    get: () => storageObject,
-    byUid: withBackups,
-    all: () => [withBackups()],
-    onChange() {},
-  };
-  const keeper = new RecordKeeper({
-    ...api.deps,
-    ca,
-    databaseCas: { load: async () => ca },
-    engine: { informer, leases: engine.leases, onLeasesGained: (listener: () => void) => listener() },
-    provider: { ...provider, storages, backupIndex: { backupsNaming: () => [backup] } },
-  } as never);
-  onTestFinished(() => keeper.close());
-  const stored = () => readRecord({ storages, storage, password: secret('right'), hosts: [] } as never);
-  const after = async <T>(millis: number, read: () => Promise<T>): Promise<T> =>
-    clock.advance(millis).then(read);
-  const problems = async () =>
-    (await store.get(clusterKey('orders')))?.status?.problems?.map(({ code }) => code);
-  const POLL = { timeout: MINUTE / 2 };
+  expect(await rig.audit('exportSecrets')).toMatchObject([row, row]);
+});
 
-  await expect.poll(stored, POLL).toMatchObject({ secrets: { 'app/password': 'first' } });
-  backup.status.state = 'Succeeded';
-  const decrypter = new Decrypter();
-  decrypter.addPassphrase('right');
-  const text = await decrypter.decrypt(readFileSync(join(path, 'database.json.age')), 'text');
-  expect(text).not.toMatch(/key of the control plane|PRIVATE KEY|right/);
+test("the key of the control plane's CA is never recorded", async () => {
+  const rig = await makeRecords();
+  rig.authorities.own = rig.ca;
+  await rig.settle();
+  expect([(await rig.record('main')).ca, (await rig.record('main')).handover]).toEqual([
+    undefined,
+    undefined,
+  ]);
+});
 
-  await setSecret(STORAGE_PASSWORD, 'mistyped');
-  await setSecret(APP_PASSWORD, 'second');
-  await expect.poll(() => after(MINUTE, problems), POLL).toContain('RecordOutdated');
-  expect(await stored()).toMatchObject({ secrets: { 'app/password': 'first' } });
+test("a storage's Secret is not recorded, also as a copy", async () => {
+  const rig = await makeRecords();
+  await rig.apply([
+    secretDocument('copy', { password: 'canary-main-password' }),
+    shopUser('one', { passwordSecretKeyRef: { name: 'copy' } }),
+    shopUser('two', { passwordSecretKeyRef: { name: 'main', key: 'secretAccessKey' } }),
+  ]);
+  expect((await rig.record('main')).users).toHaveLength(3);
+  expect((await rig.record('main')).secrets).toEqual(SECRETS);
+});
 
-  await setSecret(STORAGE_PASSWORD, 'right');
-  await expect.poll(stored, POLL).toMatchObject({ secrets: { 'app/password': 'second' } });
-  await expect.poll(() => after(MINUTE, problems), POLL).not.toContain('RecordOutdated');
+test.each([
+  ['location', [TEAM], [TEAM_SECRET, bucket('team', { region: 'eu-west-1' })]],
+  ['password', [TEAM_SECRET], [TEAM_SECRET, TEAM]],
+])(
+  'a storage whose %s an operator has set gets secrets only after its approval',
+  async (_, byOperator, byAdmin) => {
+    const rig = await makeRecords();
+    const operator = await rig.tokenFor('operator', 'a');
+    await rig.apply(byOperator, operator);
+    await rig.apply([...byAdmin, WITH_COPY]);
+    await rig.snapshot();
+    expect(secretNamesIn(await rig.record('team'))).toEqual([]);
+    expect(recordNoteProblems('a', await rig.annotation('record-notes'))).toMatchObject([
+      { code: 'StorageNotApproved', subject: 'team' },
+    ]);
+    const approve = ['backup', 'approve', 'team', '-n', 'a'];
+    expect((await rig.belay(approve, { env: { BELAY_TOKEN: operator } })).err).toContain('admin is needed');
+    await rig.belay(approve);
+    await rig.settle();
+    expect((await rig.record('team')).secrets).toEqual(SECRETS);
+    expect(await rig.annotation('record-notes')).toBeUndefined();
+  },
+);
 
-  writeFileSync(join(path, 'database.json.age'), 'damaged');
-  await expect
-    .poll(() => after(2 * HOUR, stored), POLL)
-    .toMatchObject({ secrets: { 'app/password': 'second' } });
-}, 120_000);
+test.each([
+  ['missing', undefined],
+  ['altered', (file: string) => `${file.slice(0, 800)}AAAAAAAA${file.slice(808)}`],
+  ['cut', (file: string) => file.slice(0, 400)],
+])('a record that is %s is written again at the next snapshot', async (_, damage) => {
+  const rig = await makeRecords();
+  const location = rig.locationOn('main');
+  if (damage) rig.files.set(location, damage(rig.files.get(location)!));
+  else rig.files.clear();
+  await rig.snapshot('Succeeded');
+  expect(await rig.record('main')).toMatchObject({ secrets: SECRETS });
+});
+
+test.each([
+  ['admin', false, 'record-failure'],
+  ['admin', true, 'record-failure'],
+  ['operator', false, 'record-notes'],
+  ['operator', true, 'record-notes'],
+] as const)(
+  "an %s's wrong password replaces no record (reads find nothing: %s)",
+  async (role, hidesFiles, report) => {
+    const rig = await makeRecords();
+    await rig.snapshot('Succeeded');
+    const before = new Map(rig.files);
+    rig.faults.hidesFiles = hidesFiles;
+    await rig.apply([bucketSecret('main', 'mistyped')], rig.api.token[role]);
+    await rig.apply([NEW_PASSWORD]);
+    await rig.settle(MINUTE);
+    expect(rig.files).toEqual(before);
+    expect(await rig.annotation(report)).toContain('main');
+    await rig.apply(MAIN);
+    expect((await rig.record('main')).secrets).toEqual({ 'app/password': 'second' });
+    expect(await rig.annotation(report)).toBeUndefined();
+  },
+);
+
+test('the steps after a leak keep the new secrets off the old storage', async () => {
+  const rig = await makeRecords();
+  await rig.apply([TURNED_OFF]);
+  expect(secretNamesIn(await rig.record('main'))).toEqual([]);
+  // Only an admin can turn it on again.
+  await rig.apply([bucket('main')], rig.api.token.operator);
+  await rig.apply([TEAM_SECRET, TEAM, shop(backedUp({ storage: 'team' })), NEW_PASSWORD]);
+  await rig.snapshot();
+  expect(secretNamesIn(await rig.record('main'))).toEqual([]);
+  expect((await rig.record('team')).secrets).toEqual({ 'app/password': 'second' });
+});
+
+test('a location and a password that another namespace shares are reported', async () => {
+  const rig = await makeRecords();
+  await rig.apply([bucketSecret('main', 'other'), bucket('main')], undefined, 'c');
+  expect(await rig.annotation('record-notes')).toBeUndefined();
+  await rig.apply(MAIN, undefined, 'b');
+  expect(await rig.annotation('record-notes')).toContain('Shared');
+});
+
+test("an upgrade keeps the storages' records, lists them for review, and cleans those of paused databases", async () => {
+  const rig = await makeRecords();
+  await rig.apply([TEAM_SECRET, TEAM, WITH_COPY], rig.api.token.operator);
+  await markStoragesForReview(rig.api.deps);
+  await rig.snapshot();
+  expect((await rig.record('team')).secrets).toEqual(SECRETS);
+  await rig.apply([bucket('later')], rig.api.token.operator);
+  await markStoragesForReview(rig.api.deps);
+  expect((await rig.belay(['backup', 'approve'])).out).toMatch(
+    /later +NotApproved +no.*team +NotReviewed +yes/s,
+  );
+
+  await rig.apply([shop({ ...WITH_COPY.spec, paused: true })]);
+  const { handover: _, ...released } = await rig.record('team');
+  const leaking = { ...released, secrets: { ...SECRETS, 'main/password': 'canary-main-password' } };
+  rig.files.set(
+    rig.locationOn('team'),
+    (await encryptWithPassword('known-password', JSON.stringify(leaking))).toString('base64'),
+  );
+  onTestFinished(cleanEarlierRecords({ ...rig.api.deps, provider: rig.provider }));
+  await rig.settle(2 * MINUTE);
+  await expect.poll(() => rig.record('team'), { timeout: MINUTE / 2 }).toEqual(released);
+});

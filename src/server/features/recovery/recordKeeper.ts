@@ -5,32 +5,35 @@
 
 import { hash } from 'node:crypto';
 import { equalValues } from '../../../base/equal.ts';
-import { asBelayError, refused } from '../../../base/error.ts';
+import { asBelayError } from '../../../base/error.ts';
 import { waitingPeriod } from '../../../base/periods.ts';
 import { HOUR, type Millis, SECOND } from '../../../base/units.ts';
 import type { Engine } from '../../../engine/engine.ts';
-import { isChangeOf, keyOf, needsReconcile, type ObjectChanged } from '../../../engine/informer.ts';
+import { isChangeOf, needsReconcile, type ObjectChanged } from '../../../engine/informer.ts';
 import { isKind, type StoredObject } from '../../../engine/store.ts';
-import { RECORD_FAILURE_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
+import { textAt } from '../../../model/schema/paths.ts';
+import { RECORD_FAILURE_ANNOTATION, RECORD_NOTES_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
 import {
   databaseKeyOf,
   isBackupOf,
   storageNamesOf,
 } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
-import { passwordSecretOf, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
+import { passwordSecretOf } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import type { RunningProvider } from '../../../mongodb/effects/setup.ts';
-import type { DatabaseRecord } from '../../../mongodb/plan/protection/recovery/record.ts';
+import { comparableRecord, type RecordNote } from '../../../mongodb/plan/protection/recovery/record.ts';
 import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { changeObject } from '../../objects/objects.ts';
 import { stateOf } from '../../objects/scene.ts';
-import { LIST_LIMIT } from '../backups/service.ts';
-import { type ContentDeps, recordContent } from './recordContent.ts';
-import { openRecord, type RecordPlace, readRecordFile, writeRecord } from './recordFile.ts';
+import { approvalOf, recordsSecrets } from '../../objects/storageApproval.ts';
+import { isSharedStorage, overlap } from './approvals.ts';
+import { annotate } from './background.ts';
+import { type ContentDeps, isRecorded, recordContent } from './recordContent.ts';
+import { readRecordFile } from './recordFile.ts';
+import { type RecordUpdate, updateRecord } from './recordWriter.ts';
 
 const RETRY_INTERVAL: Millis = waitingPeriod(30 * SECOND);
-/** Finds a file that was deleted or damaged. */
+/** Finds a file that was deleted or damaged since the last backup. */
 const CHECK_INTERVAL: Millis = 6 * HOUR;
 /** These pass, or the status already reports them. */
 const QUIET_FAILURES = ['AgentNotConnected', 'NotReady', 'SecretMissing'];
@@ -39,7 +42,7 @@ const STATES_WITH_RECORD = ['Running', 'Succeeded'];
 
 type Database = StoredObject<'MongoDB'>;
 
-interface Deps extends ContentDeps, Pick<ApiDeps, 'clock' | 'log'> {
+interface Deps extends ContentDeps, Pick<ApiDeps, 'clock' | 'log' | 'audit'> {
   readonly engine: Pick<Engine, 'informer' | 'leases' | 'onLeasesGained'>;
   readonly provider: Pick<RunningProvider, 'userIndex' | 'backupIndex' | 'storages' | 'onSecretChange'>;
 }
@@ -51,7 +54,11 @@ interface Entry {
   digest?: string | undefined;
   /** Of that digest and the file. Decrypting takes a tenth of a second, so an unchanged file is not opened again. */
   fileDigest?: string;
-  /** The sealed secrets that it depends on. */
+  /** The next attempt reads the file, even if the record has not changed. */
+  readsBack?: boolean;
+  isFrozen?: boolean;
+  notes: readonly RecordNote['kind'][];
+  /** The sealed secrets that it depends on, or their prefixes. */
   sources: readonly string[];
   /** The last attempt failed. One failure is not reported. */
   hasFailed: boolean;
@@ -59,15 +66,19 @@ interface Entry {
   cancelTimer?: () => void;
 }
 
-/** In pods, the spec and the Secrets are Kubernetes resources. A paused database may have the spec of a restored store. */
-const isRecorded = ({ metadata, spec }: Database): boolean =>
-  metadata.deletionTimestamp === null && spec.kubernetes === undefined && !spec.paused;
-
-/** The parts of a database's status that its record has. */
-const addressesOf = (database: Database | null): unknown => [
+/** The parts of a database's status that change with its record. */
+const recordedStatus = (database: Database | null): unknown => [
   database?.status?.connectionString,
   database?.status?.publicConnectionString,
   database?.status?.adoption?.externalMembers,
+  database?.status?.phase,
+  database?.status?.observedGeneration,
+  database?.status?.members?.map(({ name, stage }) => [name, stage]),
+];
+
+const progressOf = (job: StoredObject | null): unknown => [
+  textAt(job, 'status', 'state'),
+  textAt(job, 'status', 'phase'),
 ];
 
 export class RecordKeeper {
@@ -88,9 +99,18 @@ export class RecordKeeper {
     });
     provider.onSecretChange((name) => {
       for (const [uid, entries] of this.#entries)
-        if ([...entries.values()].some(({ sources }) => sources.some((source) => source.startsWith(name))))
+        if (
+          [...entries.values()].some(({ sources }) =>
+            sources.some((source) => source.startsWith(name) || name.startsWith(source)),
+          )
+        )
           this.#request(engine.informer.byUid(uid, 'MongoDB'));
     });
+  }
+
+  /** Resolves when the work that is queued now has ended. */
+  async drained(): Promise<void> {
+    await Promise.all(this.#queues.values());
   }
 
   close(): void {
@@ -104,13 +124,24 @@ export class RecordKeeper {
     if (isChangeOf(change, 'MongoDB')) {
       const { before, after } = change;
       if (after === null) this.#keepOnly(before?.metadata.uid ?? '', []);
-      else if (needsReconcile(change) || !equalValues(addressesOf(before), addressesOf(after)))
+      else if (needsReconcile(change) || !equalValues(recordedStatus(before), recordedStatus(after)))
         this.#request(after);
     }
-    const isNewBackup =
-      isChangeOf(change, 'Backup') && change.before?.status?.state !== change.after?.status?.state;
-    if (isKind(object, 'MongoDBUser') || (isNewBackup && isKind(object, 'Backup')))
-      this.#request(informer.get(databaseKeyOf(object)));
+    if (isKind(object, 'BackupStorage') && needsReconcile(change)) this.#storageChanged(object);
+    if (isKind(object, 'MongoDBUser')) this.#request(informer.get(databaseKeyOf(object)));
+    const isJob = isKind(object, 'Backup') || isKind(object, 'Restore') || isKind(object, 'Operation');
+    if (isJob && !equalValues(progressOf(change.before), progressOf(change.after)))
+      this.#request(informer.get(databaseKeyOf(object)), object.kind === 'Backup');
+  }
+
+  /** It also concerns the namespaces that share its location. */
+  #storageChanged(storage: StoredObject<'BackupStorage'>): void {
+    if (this.#entries.size === 0) return;
+    const { informer } = this.#deps.engine;
+    const sharing = informer.all('BackupStorage').filter((other) => overlap(storage, other));
+    const namespaces = new Set([storage, ...sharing].map(({ metadata }) => metadata.namespace));
+    for (const database of informer.all('MongoDB'))
+      if (namespaces.has(database.metadata.namespace)) this.#request(database);
   }
 
   #keepOnly(uid: string, storages: readonly string[]): void {
@@ -123,7 +154,7 @@ export class RecordKeeper {
     if (entries?.size === 0) this.#entries.delete(uid);
   }
 
-  #request(database: Database | null): void {
+  #request(database: Database | null, readsBack = false): void {
     if (database === null || this.#isClosed) return;
     const { uid, namespace } = database.metadata;
     const holdsLease = this.#deps.engine.leases.fence(uid) !== null;
@@ -132,8 +163,9 @@ export class RecordKeeper {
     if (holdsLease && storages.length === 0) void this.#report(uid);
     for (const storage of storages) {
       const entries = this.#entries.get(uid) ?? new Map<string, Entry>();
-      const entry = entries.get(storage) ?? { isQueued: false, sources: [], hasFailed: false };
+      const entry = entries.get(storage) ?? { isQueued: false, sources: [], notes: [], hasFailed: false };
       this.#entries.set(uid, entries.set(storage, entry));
+      entry.readsBack ||= readsBack;
       if (entry.isQueued) continue;
       entry.isQueued = true;
       const queue = `${namespace}/${storage}`;
@@ -168,7 +200,7 @@ export class RecordKeeper {
     entry.cancelTimer?.();
     if (!isWanted()) return;
     entry.cancelTimer = clock.at(clock.now() + (isSettled ? CHECK_INTERVAL : RETRY_INTERVAL), () => {
-      entry.digest = undefined;
+      entry.readsBack = true;
       this.#request(engine.informer.byUid(uid, 'MongoDB'));
     });
   }
@@ -180,67 +212,82 @@ export class RecordKeeper {
     const { namespace } = database.metadata;
     const storage = engine.informer.get({ kind: 'BackupStorage', namespace, name });
     const passwordSecret = storage && passwordSecretOf(storage);
-    const directories = backupIndex
+    const backups = backupIndex
       .backupsNaming(database.metadata)
       .filter((backup) => isBackupOf(backup, database))
-      .flatMap(({ status }) =>
-        status?.storage === name && STATES_WITH_RECORD.includes(status.state ?? '') ? status.prefix : [],
-      );
-    if (storage === null || passwordSecret === null || directories.length === 0) return true;
+      .filter(({ status }) => status?.storage === name && STATES_WITH_RECORD.includes(status.state ?? ''));
+    if (storage === null || passwordSecret === null || backups.length === 0) {
+      entry.notes = [];
+      return true;
+    }
     const state = await stateOf(this.#deps, desiredFrom(database));
-    if (!directories.includes(state.backupPrefix)) return true;
+    const current = backups.filter(({ status }) => status?.prefix === state.backupPrefix);
+    if (current.length === 0) return true;
     if (storage.status?.phase !== 'Ready') return false;
 
-    const content = await recordContent(this.#deps, database, state, userIndex.of(database.metadata));
+    // The object and the password are read once, so that the record goes where the approval applies.
+    const password = await this.#deps.secrets.get(passwordSecret);
+    if (password === null) return false;
+    const approval = recordsSecrets(storage.spec)
+      ? await approvalOf(this.#deps, storage, password)
+      : 'TurnedOff';
+    const withheld = approval === 'NotApproved' || approval === 'TurnedOff' ? approval : undefined;
+    const content = await recordContent(
+      this.#deps,
+      database,
+      state,
+      userIndex.of(database.metadata),
+      withheld,
+    );
     entry.sources = [...content.sources, passwordSecret];
     const record = { storage: name, ...content.record };
-    const repository = await storages.resolveRepository(namespace, name, state.backupPrefix);
-    const digest = hash('sha256', JSON.stringify([repository.storage, repository.password.reveal(), record]));
-    if (digest === entry.digest) return true;
-    entry.digest = undefined;
-    const place = { ...repository, storages, hosts: storageHosts({ state }) };
-    const digestWith = (file = ''): string => hash('sha256', digest + file);
-    const file = await readRecordFile(place);
-    if (digestWith(file) !== entry.fileDigest)
-      entry.fileDigest = digestWith(await replaceRecord(place, file, record));
-    entry.digest = digest;
+    const target = await storages.resolveIn(storage, state.backupPrefix);
+    const place = { storages, storage: target, password, hosts: storageHosts({ state }) };
+    const hasSnapshots = current.some(
+      ({ spec, status }) => spec.type === 'snapshot' && status?.state === 'Succeeded',
+    );
+    await this.#save(entry, { database, place, record, hasSnapshots });
+    const isShared =
+      !withheld && (await isSharedStorage(this.#deps, storage, engine.informer.all('BackupStorage')));
+    const note = entry.isFrozen ? 'Frozen' : approval;
+    entry.notes = [
+      ...(note === 'Approved' ? [] : ([note] as const)),
+      ...(isShared ? (['Shared'] as const) : []),
+    ];
     return true;
   }
 
-  /** The status shows the annotation as the problem `RecordOutdated`. Never rejects. */
+  async #save(entry: Entry, update: Omit<RecordUpdate, 'file'>): Promise<void> {
+    const { place, record } = update;
+    const digest = hash(
+      'sha256',
+      JSON.stringify([place.storage, place.password.reveal(), comparableRecord(record)]),
+    );
+    if (digest === entry.digest && !entry.readsBack) return;
+    Object.assign(entry, { digest: undefined, readsBack: false });
+    const digestWith = (file = ''): string => hash('sha256', digest + file);
+    const file = await readRecordFile(place);
+    if (digestWith(file) !== entry.fileDigest) {
+      const saved = await updateRecord(this.#deps, { ...update, file });
+      Object.assign(entry, { isFrozen: saved === null, fileDigest: digestWith(saved ?? file) });
+    }
+    entry.digest = digest;
+  }
+
+  /** The status shows the annotations as problems. Never rejects. */
   async #report(uid: string): Promise<void> {
     const { engine, log } = this.#deps;
-    const entries = [...(this.#entries.get(uid)?.values() ?? [])];
-    const failure = entries.find((entry) => entry.failure !== undefined)?.failure;
+    const entries = [...(this.#entries.get(uid) ?? [])];
+    const notes = entries.flatMap(([storage, entry]) => entry.notes.map((kind) => ({ storage, kind })));
     const cached = engine.informer.byUid(uid, 'MongoDB');
-    if (cached === null || cached.metadata.annotations[RECORD_FAILURE_ANNOTATION] === failure) return;
+    if (cached === null) return;
     try {
-      await changeObject(this.#deps, keyOf(cached), ({ metadata }) => {
-        const { [RECORD_FAILURE_ANNOTATION]: _, ...others } = metadata.annotations;
-        return { annotations: { ...others, ...(failure && { [RECORD_FAILURE_ANNOTATION]: failure }) } };
+      await annotate(this.#deps, cached, {
+        [RECORD_FAILURE_ANNOTATION]: entries.find(([, entry]) => entry.failure !== undefined)?.[1].failure,
+        [RECORD_NOTES_ANNOTATION]: notes.length > 0 ? JSON.stringify(notes) : undefined,
       });
     } catch (error) {
       log.debug('cannot report the state of a record', { error: asBelayError(error).message });
     }
   }
-}
-
-/** Returns the current file. A mistyped password must not replace the record that the password of the snapshots opens. */
-async function replaceRecord(
-  place: RecordPlace,
-  file: string | undefined,
-  record: DatabaseRecord,
-): Promise<string> {
-  const stored = await openRecord(place, file);
-  if (file !== undefined && equalValues(stored, JSON.parse(JSON.stringify(record)))) return file;
-  if (stored === 'unreadable') {
-    const { storages, storage, password, hosts } = place;
-    const listing = await storages.run({ kind: 'list', storage, snapshots: { password } }, hosts, LIST_LIMIT);
-    const snapshots = succeeded(listing)
-      .found.flatMap(({ backups }) => backups)
-      .filter(({ type }) => type === 'snapshot');
-    if (snapshots.length > 0 && snapshots.every(({ problem }) => problem !== undefined))
-      throw refused('its password opens neither the record nor a snapshot');
-  }
-  return writeRecord(place, record);
 }

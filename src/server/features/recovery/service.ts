@@ -2,11 +2,11 @@
 
 import type { Recovery, RecoveryRequest } from '../../../api/recovery.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { notFound, permanent, refused } from '../../../base/error.ts';
+import { malformed, notFound, permanent, refused } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
-import { formatMoment } from '../../../base/units.ts';
-import { listAll } from '../../../engine/listAll.ts';
+import { formatList, formatMoment } from '../../../base/units.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
+import { isKind, type StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
@@ -23,51 +23,109 @@ import {
   withStorageName,
 } from '../../../mongodb/plan/protection/recovery/spec.ts';
 import { deletedSourceOf } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
+import { requireRole } from '../../../security/grants.ts';
 import type { ApiDeps, Identity } from '../../deps.ts';
+import { withNamespace } from '../../objects/admission.ts';
+import { authorizeDocument } from '../../objects/namespaceAccess.ts';
 import { applyDocument, getObject } from '../../objects/objects.ts';
 import { hostsOf, uncertified } from '../external/discovery.ts';
-import { noRecordText, prepareInheritance, restoreSecrets, restoreUsers } from './inheritance.ts';
-import { findRecoverySource, importSource, type RecoverySource } from './source.ts';
+import { withPendingSecrets } from '../preview/pendingSecrets.ts';
+import { authorizeRecord, type Caller, inherit, noRecordText, restoreUsers } from './inheritance.ts';
+import { refuseLivingOriginal } from './original.ts';
+import { findRecoverySource, importSource, type RecoverySource, writableStorages } from './source.ts';
+import { takeOver } from './takeOver.ts';
 
 type Database = Omit<ObjectKey, 'kind'>;
 
+/** These change the database, or choose its data. */
+const NOT_WITH_TAKE_OVER = [
+  'fromNamespace',
+  'members',
+  'trial',
+  'pauseExpiry',
+  'setIsLost',
+  'dryRun',
+] as const;
+
+function checkRequest(request: RecoveryRequest, by: Identity): void {
+  if (request.fromNamespace !== undefined)
+    requireRole(by, 'admin', request.fromNamespace, 'fromNamespace refers to it');
+  if (request.pending !== undefined && !request.dryRun) throw malformed('pending needs dryRun');
+  if (!request.takeOver) return;
+  requireRole(by, 'admin', null, 'Take over the members on the hosts');
+  const others = NOT_WITH_TAKE_OVER.filter((option) => request[option]);
+  if (others.length > 0)
+    throw malformed(`a take-over keeps the database as it is, so it cannot have ${formatList(others)}`);
+}
+
+/** Lets a dry run use Secrets and BackupStorages that are not stored. */
+async function withPending(
+  stored: ApiDeps,
+  namespace: string,
+  { pending = [] }: RecoveryRequest,
+  by: Identity,
+): Promise<readonly [ApiDeps, readonly StoredObject<'BackupStorage'>[]]> {
+  const [deps] = withPendingSecrets(stored, { pendingSecrets: pending }, namespace);
+  const storages: StoredObject<'BackupStorage'>[] = [];
+  for (const document of pending) {
+    // The storage is really read, so it needs the role with which it could be applied.
+    authorizeDocument({ by, dryRun: false }, withNamespace(document, namespace), null);
+    const { object } = await applyDocument(deps, document, namespace, { by, dryRun: true });
+    if (isKind(object, 'BackupStorage') && object.metadata.namespace === namespace) storages.push(object);
+  }
+  return [deps, storages];
+}
+
 export async function recover(
-  deps: ApiDeps,
+  stored: ApiDeps,
   storageKey: ObjectKey<'BackupStorage'>,
   request: RecoveryRequest,
-  by: Identity | null,
+  caller: Caller,
 ): Promise<Recovery> {
+  const { by } = caller;
   const database = { namespace: storageKey.namespace, name: request.database };
-  await refuseExisting(deps, database);
-  const source = await requireSource(deps, storageKey, request);
+  checkRequest(request, by);
+  await refuseExisting(stored, database);
+  const [deps, pending] = request.dryRun
+    ? await withPending(stored, database.namespace, request, by)
+    : [stored, []];
+  const storage =
+    pending.find(({ metadata }) => metadata.name === storageKey.name) ?? (await getObject(deps, storageKey));
+  const source = await requireSource(deps, storage, request);
+  await authorizeRecord(deps, source, caller);
+  if (request.takeOver) return takeOver(deps, database, source, caller);
   const record = typeof source.record === 'string' ? undefined : source.record;
-  const { document, notes } = await recoveredDocument(deps, database, request, source, record);
+  const writable = await writableStorages(deps, database.namespace, pending);
+  const { document, notes } = await recoveredDocument(deps, database, request, source, writable);
   const found = {
     document,
     time: formatMoment(reachOf(source.backup)),
     ...(record && { earlierConnection: record.connection }),
   };
   if (request.dryRun) return { ...found, backup: source.backup.name, users: [], changedSecrets: [], notes };
+  if (!request.trial && !request.setIsLost) await refuseLivingOriginal(deps, database.name, source);
 
   const backup = await importSource(deps, source);
-  const changedSecrets = record ? await restoreSecrets(deps, database.namespace, record) : [];
+  const inherited = await inherit(deps, database, source, {
+    caller,
+    backup,
+    mode: request.trial ? 'trial' : 'replace',
+  });
   const dataSource = { backup, ...latestTargetOf(source.backup), pauseExpiry: request.pauseExpiry };
   const spec = { ...mapAt(document, 'spec'), dataSource };
   const create = (object: Loose, dryRun = false): ReturnType<typeof applyDocument> =>
     applyDocument(deps, object, database.namespace, { by, dryRun, absent: 'create' });
   // The database is created last, because a repeated request is refused once it exists.
   await create({ ...document, spec }, true);
-  const restored = record && (await restoreUsers(deps, database, record, create));
-  const ports = request.trial ? 'other' : 'same';
-  if (record) await prepareInheritance(deps, database, { backup, ports }, record);
+  const restored = await restoreUsers(deps, database, source.record, create);
   const { warnings } = await create({ ...document, spec });
   const admissionNotes = warnings.map(({ path, message }) => `${path}: ${message}`);
   return {
     ...found,
     backup,
-    users: restored?.users ?? [],
-    changedSecrets,
-    notes: [...notes, ...(restored?.notes ?? []), ...admissionNotes],
+    users: restored.users,
+    ...inherited,
+    notes: [...notes, ...inherited.notes, ...restored.notes, ...admissionNotes],
   };
 }
 
@@ -82,10 +140,21 @@ async function refuseExisting({ store }: ApiDeps, { namespace, name }: Database)
 
 async function requireSource(
   deps: ApiDeps,
-  key: ObjectKey<'BackupStorage'>,
-  { database: name, fromNamespace: namespace = key.namespace, backup }: RecoveryRequest,
+  storage: StoredObject<'BackupStorage'>,
+  {
+    database: name,
+    fromNamespace: namespace = storage.metadata.namespace,
+    backup,
+    takeOver,
+  }: RecoveryRequest,
 ): Promise<RecoverySource> {
-  const found = await findRecoverySource(deps, await getObject(deps, key), { namespace, name, backup });
+  const key = storage.metadata;
+  const found = await findRecoverySource(deps, storage, {
+    namespace,
+    name,
+    backup,
+    needsOnlyRecord: takeOver,
+  });
   const list = belay(key.namespace, 'backup', 'list', '--storage', key.name, '-o', 'wide');
   if (!found.ok) {
     const choices = found.error.choices.map((choice) => `--backup ${choice}`).join(' or ');
@@ -134,10 +203,9 @@ async function recoveredDocument(
   database: Database,
   request: RecoveryRequest,
   source: RecoverySource,
-  record: DatabaseRecord | undefined,
+  writable: readonly string[],
 ): Promise<{ readonly document: Loose; readonly notes: readonly string[] }> {
-  const storages = await listAll(deps.store, 'BackupStorage', { namespace: database.namespace });
-  const writable = storages.flatMap(({ metadata, spec }) => (spec.readOnly ? [] : metadata.name));
+  const record = typeof source.record === 'string' ? undefined : source.record;
   const lost = lostDocument(request, source, writable);
   const lostSpec = mapAt(lost.document, 'spec');
   const { members, trial, setIsLost, dryRun } = request;

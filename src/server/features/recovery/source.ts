@@ -24,6 +24,7 @@ import { LIST_LIMIT, withExisting } from '../backups/service.ts';
 import { readRecord, type StoredRecord } from './recordFile.ts';
 
 export interface RecoverySource {
+  readonly storage: StoredObject<'BackupStorage'>;
   readonly backup: ReturnType<typeof candidateOf>;
   /** All backups in its directory. */
   readonly backups: readonly ListedBackup[];
@@ -38,6 +39,8 @@ interface LostDatabase {
   readonly backup?: string | undefined;
   /** The hosts that should reach the storage. By default, any that is not dedicated to a member. */
   readonly hosts?: readonly string[];
+  /** For a take-over, the backup need not be restorable. */
+  readonly needsOnlyRecord?: boolean | undefined;
 }
 
 /** Changes nothing. Null if the storage has nothing of the database. Throws if the storage cannot be read. */
@@ -46,14 +49,13 @@ export async function findRecoverySource(
   storage: StoredObject<'BackupStorage'>,
   lost: LostDatabase,
 ): Promise<Result<RecoverySource | null, RecoveryRefusal>> {
-  const { namespace, name } = storage.metadata;
   const { hosts = [] } = lost;
   const storages = new Storages(deps.store, new UserSecrets(deps.secrets), deps.agents);
   const list = async (
     folder: string,
     options: Pick<Extract<StorageCommand, { kind: 'list' }>, 'startingWith' | 'snapshots'>,
   ): Promise<readonly StoredBackups[]> => {
-    const target = await storages.resolve(namespace, name, folder);
+    const target = await storages.resolveIn(storage, folder);
     const { found } = succeeded(
       await storages.run({ kind: 'list', storage: target, ...options }, hosts, LIST_LIMIT),
     );
@@ -72,13 +74,13 @@ export async function findRecoverySource(
     wanted === undefined
       ? latestHistories(unchecked, lost.namespace).map(({ directory }) => directory)
       : unchecked.flatMap((backup) => (backup.name === wanted && backup.status.prefix) || []);
-  const snapshots = await storages.snapshotAccess(namespace, name);
+  const snapshots = await storages.snapshotAccessTo(storage);
   const { password } = snapshots;
   const checked = directories.filter(({ prefix }) => !toCheck.includes(prefix));
   const records = new Map<string, StoredRecord>();
   for (const directory of toCheck) {
     checked.push(...(await list(directory, { snapshots })));
-    const place = { storages, storage: await storages.resolve(namespace, name, directory), hosts };
+    const place = { storages, storage: await storages.resolveIn(storage, directory), hosts };
     if (password !== undefined) records.set(directory, await readRecord({ ...place, password }));
   }
 
@@ -86,11 +88,18 @@ export async function findRecoverySource(
   const adopted = toCheck.filter((directory) =>
     valueAt(records.get(directory), ['database', 'spec', 'adoption']),
   );
-  const chosen = chooseRecoverySource({ namespace: lost.namespace, directories, backups, adopted }, wanted);
+  const any =
+    lost.needsOnlyRecord &&
+    toCheck.length === 1 &&
+    backups.find(({ status }) => status.prefix === toCheck[0]);
+  const chosen = any
+    ? ok(any)
+    : chooseRecoverySource({ namespace: lost.namespace, directories, backups, adopted }, wanted);
   if (!chosen.ok) return chosen;
   if (chosen.value === null) return ok(null);
   const { prefix = '' } = chosen.value.status;
   return ok({
+    storage,
     backup: chosen.value,
     backups: backups.flatMap((backup) => (backup.status.prefix === prefix ? backup.listed : [])),
     record: records.get(prefix) ?? 'absent',
@@ -109,3 +118,12 @@ export async function importSource(
   for (const each of renamed) await importBackup(store, each);
   return candidateOf(renamed[backups.indexOf(backup.listed)] ?? backup.listed).name;
 }
+
+export const writableStorages = async (
+  { store }: Pick<ApiDeps, 'store'>,
+  namespace: string,
+  pending: readonly StoredObject<'BackupStorage'>[] = [],
+): Promise<readonly string[]> =>
+  [...(await listAll(store, 'BackupStorage', { namespace })), ...pending].flatMap(({ metadata, spec }) =>
+    spec.readOnly ? [] : metadata.name,
+  );

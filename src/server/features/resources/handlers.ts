@@ -10,7 +10,7 @@ import { DEFAULT_NAMESPACE, type KindInfo } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { namespacesWith } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { noteAudit } from '../../http/auditRequest.ts';
+import { noteAudit, restoreDetail } from '../../http/auditRequest.ts';
 import type { Call, CallOf } from '../../http/route.ts';
 import { keyOf, withNamespace } from '../../objects/admission.ts';
 import { authorizeTarget, namespaceOfDocument } from '../../objects/namespaceAccess.ts';
@@ -190,7 +190,8 @@ function noteTarget({ request }: Call, document: unknown): void {
 function noteChange({ request }: Call, { outcome, previous, object }: Applied): void {
   const changes = previous && object ? differences(previous.spec, object.spec, 'spec') : [];
   const fields = changes.map(({ path }) => path).join(', ') || 'metadata';
-  noteAudit(request, { skip: outcome === 'unchanged', detail: previous ? `changed ${fields}` : outcome });
+  const detail = previous ? `changed ${fields}` : `${outcome} ${restoreDetail(object)}`.trim();
+  noteAudit(request, { skip: outcome === 'unchanged', detail });
 }
 
 /** An RFC 7234 warning, restricted to characters valid in headers. */

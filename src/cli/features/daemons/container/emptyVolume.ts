@@ -14,12 +14,8 @@ import { latestTargetOf, reachOf } from '../../../../mongodb/plan/protection/bac
 import { addressesIn } from '../../../../mongodb/plan/protection/recovery/applications.ts';
 import { desiredFrom } from '../../../../mongodb/plan/spec/desired.ts';
 import type { ControlPlane } from '../../../../server/controlplane.ts';
-import {
-  noRecordText,
-  prepareInheritance,
-  restoreSecrets,
-  restoreUsers,
-} from '../../../../server/features/recovery/inheritance.ts';
+import { inherit, noRecordText, restoreUsers } from '../../../../server/features/recovery/inheritance.ts';
+import { membersOnHosts } from '../../../../server/features/recovery/original.ts';
 import {
   findRecoverySource,
   importSource,
@@ -109,12 +105,13 @@ async function recover(start: DatabaseStart, startFrom: string): Promise<DataSou
   if (found === undefined) return undefined;
   const { dataSource, record } = found;
   const warn = (text: string): void => context.terminal.err(`warning: ${text}`);
+  const key = databaseKey(start.database, context.namespace);
+  const inherited = await inherit(controlPlane, key, found, { mode: 'container', backup: dataSource.backup });
   if (typeof record === 'string') {
     warn(noRecordText(record));
     return dataSource;
   }
-  const key = databaseKey(start.database, context.namespace);
-  for (const secret of await restoreSecrets(controlPlane, key.namespace, record))
+  for (const secret of inherited.changedSecrets)
     warn(`Secret ${secret} has changed since the volume was lost; the applications need its current value`);
   const nameOf = (user: unknown): string | undefined => textAt(user, 'metadata', 'name');
   const declared = ofKind(documents, 'MongoDBUser').map(({ value }) => nameOf(value));
@@ -123,8 +120,7 @@ async function recover(start: DatabaseStart, startFrom: string): Promise<DataSou
     create({ ...context, namespace: key.namespace }, user),
   );
   for (const user of users) context.terminal.out(`mongodbusers/${user} recovered`);
-  for (const note of notes) warn(note);
-  await prepareInheritance(controlPlane, key, { backup: dataSource.backup, ports: 'any' }, record);
+  for (const note of [...inherited.notes, ...notes]) warn(note);
   const earlier = record.connection.connectionString;
   if (!addressesIn(earlier).includes(`${start.address}:${DEFAULT_PORT}`))
     warn(`in the applications, change the address in ${earlier} to ${start.address}:${DEFAULT_PORT}`);
@@ -135,7 +131,7 @@ async function recover(start: DatabaseStart, startFrom: string): Promise<DataSou
 async function findSource(
   start: DatabaseStart,
   startFrom: string,
-): Promise<(Pick<RecoverySource, 'record'> & { readonly dataSource: DataSource }) | undefined> {
+): Promise<(RecoverySource & { readonly dataSource: DataSource }) | undefined> {
   const { storage } = start;
   const { terminal } = start.context;
   const { namespace, name } = databaseKey(start.database, start.context.namespace);
@@ -166,7 +162,7 @@ async function findSource(
   terminal.out(
     `restoring ${name} as of ${formatMoment(reachOf(source.backup))}, from backup ${backup} in ${source.backup.status.destination}`,
   );
-  return { record: source.record, dataSource: { backup, ...latestTargetOf(source.backup) } };
+  return { ...source, dataSource: { backup, ...latestTargetOf(source.backup) } };
 }
 
 /** Tries until the storage answers. No limit applies, because only the user can decide to go without its data. */
@@ -198,11 +194,17 @@ async function search(
       continue;
     }
     try {
-      return await findRecoverySource(controlPlane, storage, { namespace, name, backup });
+      const found = await findRecoverySource(controlPlane, storage, { namespace, name, backup });
+      const directory = found.ok ? found.value?.backup.status.prefix : undefined;
+      if (directory === undefined || (await membersOnHosts(controlPlane, directory)).length === 0)
+        return found;
+      waiting(
+        `the volume has lost the control plane's state, but still has the member of ${name}. Run this, and then restart the container: ${belay(namespace, 'restore', 'recover', name, '--storage', storageName, '--take-over')}`,
+      );
     } catch (failure) {
       report(asBelayError(failure).message);
-      await context.io.sleep(LIST_RETRY, signal);
     }
+    await context.io.sleep(LIST_RETRY, signal);
   }
 }
 

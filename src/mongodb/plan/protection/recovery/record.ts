@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { attempt } from '../../../../base/attempt.ts';
+import { belay } from '../../../../base/commandLine.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { DeepReadonly } from '../../../../model/schema/fields.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
@@ -22,6 +23,10 @@ const recordSchema = z.object({
   secrets: z.record(secretKey, z.string()),
   /** The key and certificate of the database's own CA. */
   ca: z.string().optional(),
+  /** Why it has no secrets. */
+  withheld: z.enum(['NotApproved', 'TurnedOff']).optional(),
+  /** The state and the members' keys, which open only together with a member's host. `version` changes with the content. */
+  handover: z.object({ version: z.string(), keys: z.array(z.string()), data: z.string() }).optional(),
   connection: z.object({
     connectionString: z.string(),
     publicConnectionString: z.string().optional(),
@@ -34,6 +39,79 @@ export type DatabaseRecord = DeepReadonly<z.output<typeof recordSchema>>;
 /** Null if the text is no record. It has secrets, so no error quotes it. */
 export const parseRecord = (text: string): DatabaseRecord | null =>
   attempt(() => recordSchema.parse(JSON.parse(text)), null);
+
+/** The same content gives another `handover` each time that it is encrypted. */
+export const comparableRecord = (record: DatabaseRecord): unknown =>
+  JSON.parse(JSON.stringify({ ...record, handover: record.handover?.version }));
+
+export const secretNamesIn = ({
+  secrets,
+  ca,
+  handover,
+}: Pick<DatabaseRecord, 'secrets' | 'ca' | 'handover'>): readonly string[] => [
+  ...Object.keys(secrets),
+  ...(ca === undefined ? [] : ["the CA's key"]),
+  ...(handover === undefined ? [] : ['the keyfile and system passwords']),
+];
+
+/** `Frozen`: the storage has lost its approval, and keeps the last record with secrets. */
+export interface RecordNote {
+  readonly storage: string;
+  readonly kind: 'NotApproved' | 'TurnedOff' | 'Frozen' | 'NotReviewed' | 'Shared';
+}
+
+function noteProblem(namespace: string, { storage, kind }: RecordNote): ProblemDraft {
+  const approve = manual(
+    `if only admins can read the storage and know its password, run as an admin: ${belay(namespace, 'backup', 'approve', storage)}`,
+  );
+  const lacks = `a recovery from BackupStorage ${storage} would lack the users' passwords and the CA, and could not take running members over`;
+  switch (kind) {
+    case 'NotApproved':
+      return problem(
+        'StorageNotApproved',
+        `${lacks}, because no admin has set or approved its location and password`,
+        approve,
+      );
+    case 'Frozen':
+      return problem(
+        'StorageNotApproved',
+        `a recovery from BackupStorage ${storage} would lack the current spec, passwords and CA, because no admin has approved the change of its location or password`,
+        approve,
+      );
+    case 'TurnedOff':
+      return problem('SecretsNotRecorded', `${lacks}, because its spec.encryption.recordSecrets is false`);
+    case 'NotReviewed':
+      return problem(
+        'StorageNotReviewed',
+        `BackupStorage ${storage} gets the users' passwords and the CA's key, and no admin has reviewed it since the upgrade of Belay`,
+        approve,
+        manual(
+          'otherwise set its spec.encryption.recordSecrets to false, and then reset the passwords and rotate the CA',
+        ),
+      );
+    case 'Shared':
+      return problem(
+        'StorageShared',
+        `another namespace has the location and the password of BackupStorage ${storage}, so its admins can read the backups, the users' passwords and the CA's key`,
+        manual('move the backups to a storage with a password of its own'),
+      );
+  }
+}
+
+export const recordNoteProblems = (namespace: string, annotation = '[]'): readonly ProblemDraft[] =>
+  (JSON.parse(annotation) as readonly RecordNote[]).map((note) => ({
+    ...noteProblem(namespace, note),
+    subject: note.storage,
+  }));
+
+export function originalProblems(
+  { name }: { readonly name: string },
+  message: string | undefined,
+): readonly ProblemDraft[] {
+  if (message === undefined) return [];
+  const remedy = `point all applications at ${name}, copy the writes that only the original has, and stop its agents and members`;
+  return [problem('OriginalRunning', message, manual(remedy))];
+}
 
 export function recordWarnings(failure: string | undefined): readonly ProblemDraft[] {
   if (failure === undefined) return [];

@@ -194,7 +194,9 @@ function restartCauses(input: PlannerInput): readonly string[] {
   const { replaced, recovered, unraisedAt, futureClusterTime = 0 } = state.clients ?? {};
   const isRecent = (time: Millis | undefined): boolean =>
     time !== undefined && Math.abs(now - time) < WARNING_PERIOD;
-  const earlier = isRecent(replaced?.at) ? (recovered ?? replaced)?.addresses : undefined;
+  const hadRecord =
+    recovered && (recovered.original === undefined || recovered.original.connectionString !== undefined);
+  const earlier = isRecent(replaced?.at) ? (hadRecord ? recovered : replaced)?.addresses : undefined;
   const current = clientAddresses(state);
   const usesOwnCa = desired.tlsMode !== 'disabled' && desired.suppliedCertificates === undefined;
   const hasNewCa = earlier && usesOwnCa && !recovered?.keepsCa;
