@@ -94,6 +94,11 @@ export async function reportKeptBackups(context: Context, database: ApiObject<'M
     err(
       `${purpose}: ${belay(namespace, 'restore', 'clone', name, clone, '--backup', best.value.name, '--time', 'latest')}`,
     );
+  const storage = best.ok ? best.value.status.storage : undefined;
+  if (storage !== undefined && clone === name && database.spec.kubernetes === undefined)
+    err(
+      `to recover it with its users and CA, as an admin: ${belay(namespace, 'restore', 'recover', name, '--storage', storage)}`,
+    );
   err(`to delete its backups: ${belay(namespace, 'backup', 'delete', '--of-deleted', name)}`);
 }
 
