@@ -11,7 +11,7 @@ import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
-import { type Loose, textAt } from '../../model/schema/paths.ts';
+import { booleanAt, type Loose, textAt } from '../../model/schema/paths.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
@@ -116,7 +116,12 @@ async function applyStorage(call: ProjectCall, body: z.output<typeof storageSche
   const spec = {
     ...given,
     ...(credentials && { credentialsSecretRef: { name, ...(credential && { key: 'credential' }) } }),
-    ...(password && { encryption: { passwordSecretKeyRef: { name } } }),
+    ...(password && {
+      encryption: {
+        recordSecrets: booleanAt(given, 'encryption', 'recordSecrets'),
+        passwordSecretKeyRef: { name },
+      },
+    }),
   };
   const values = Object.entries({ ...credentials, ...(password && { password }) });
   const applySpec = (): Promise<ApiObject> =>

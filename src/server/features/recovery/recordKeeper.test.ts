@@ -115,11 +115,30 @@ test.each([
     await rig.settle(MINUTE);
     expect(rig.files).toEqual(before);
     expect(await rig.annotation(report)).toContain('main');
+    rig.faults.hidesFiles = false;
     await rig.apply(MAIN);
     expect((await rig.record('main')).secrets).toEqual({ 'app/password': 'second' });
     expect(await rig.annotation(report)).toBeUndefined();
   },
 );
+
+test('a record that cannot be read back is reported', async () => {
+  const rig = await makeRecords();
+  rig.faults.hidesFiles = true;
+  await rig.snapshot();
+  await rig.settle(MINUTE);
+  expect(await rig.annotation('record-failure')).toContain('does not return the record');
+});
+
+test("an operator's rotation of the access keys keeps the approval", async () => {
+  const rig = await makeRecords();
+  const keys = { accessKeyId: 'new', secretAccessKey: 'new', password: 'canary-main-password' };
+  await rig.apply(
+    [secretDocument('main', keys), secretDocument('app', { password: '-"é' })],
+    rig.api.token.operator,
+  );
+  expect((await rig.record('main')).secrets).toEqual({ 'app/password': '-"é' });
+});
 
 test('the steps after a leak keep the new secrets off the old storage', async () => {
   const rig = await makeRecords();

@@ -18,7 +18,7 @@ import {
 import { storageLocation } from '../../../protocol/storage.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { LIST_LIMIT } from '../backups/service.ts';
-import { openRecord, type RecordPlace, writeRecord } from './recordFile.ts';
+import { openRecord, type RecordPlace, readRecordFile, writeRecord } from './recordFile.ts';
 import { auditSecrets, CONTROL_PLANE } from './secretAudit.ts';
 
 type Deps = Pick<ApiDeps, 'secrets' | 'audit'>;
@@ -69,8 +69,8 @@ export async function updateRecord(deps: Deps, update: RecordUpdate): Promise<st
     password: digestOf(place.password.reveal()),
     secrets: names.length === 0 ? null : digestOf([names, record.secrets, record.ca]),
   };
-  if (typeof stored === 'string' && update.hasSnapshots && last?.password !== next.password)
-    await checkPassword(place);
+  const mayHaveRecord = stored === 'unreadable' || (stored === 'absent' && update.hasSnapshots);
+  if (mayHaveRecord && last?.password !== next.password) await checkPassword(update);
   if (!equalValues(last, next)) {
     const direction = `to BackupStorage ${record.storage} (${location})`;
     await auditSecrets(deps, CONTROL_PLANE, {
@@ -83,13 +83,20 @@ export async function updateRecord(deps: Deps, update: RecordUpdate): Promise<st
   }
   const isCurrent =
     typeof stored !== 'string' && equalValues(comparableRecord(stored), comparableRecord(record));
-  return isCurrent && file !== undefined ? file : writeRecord(place, record);
+  if (isCurrent && file !== undefined) return file;
+  const written = await writeRecord(place, record);
+  if ((await readRecordFile(place)) !== written)
+    throw refused('it does not return the record that was written');
+  return written;
 }
 
 /** A mistyped password must not replace the record that the password of the snapshots opens. */
-async function checkPassword({ storages, storage, password, hosts }: RecordPlace): Promise<void> {
+async function checkPassword({ place, hasSnapshots }: RecordUpdate): Promise<void> {
+  const { storages, storage, password, hosts } = place;
   const listing = await storages.run({ kind: 'list', storage, snapshots: { password } }, hosts, LIST_LIMIT);
-  const backups = succeeded(listing).found.flatMap((folder) => folder.backups);
-  if (!backups.some(({ type, problem }) => type === 'snapshot' && problem === undefined))
+  const snapshots = succeeded(listing)
+    .found.flatMap(({ backups }) => backups)
+    .filter(({ type }) => type === 'snapshot');
+  if ((hasSnapshots || snapshots.length > 0) && snapshots.every(({ problem }) => problem !== undefined))
     throw refused('its password opens neither the record nor a snapshot');
 }
