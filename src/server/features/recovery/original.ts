@@ -33,7 +33,7 @@ const WATCH_POLL: Millis = 4 * SECOND;
 const RECENT: Millis = DAY;
 const PROBING_HOSTS = 3;
 
-const connectedHosts = ({ agents }: Pick<Deps, 'agents'>): readonly string[] =>
+export const connectedHosts = ({ agents }: Pick<Deps, 'agents'>): readonly string[] =>
   agents
     .hosts()
     .flatMap(({ connected, facts }) => (connected && !isDedicatedHost(facts.name) ? facts.name : []));

@@ -28,7 +28,7 @@ import { applyDocument } from '../../objects/objects.ts';
 import { recreateObject } from '../../objects/recreate.ts';
 import { type Handover, handoverPrefixes, openHandover } from './handover.ts';
 import { type Caller, inherit, restoreUsers } from './inheritance.ts';
-import { membersOnHosts } from './original.ts';
+import { connectedHosts, membersOnHosts } from './original.ts';
 import { type RecoverySource, writableStorages } from './source.ts';
 
 type Database = Omit<ObjectKey, 'kind'>;
@@ -89,33 +89,20 @@ async function requireHandover(
         `delete that host, and join it again as ${recorded}`,
       );
   }
-  return handover;
+  return { ...handover, state: migrateState(state) };
 }
 
-export async function takeOver(
-  deps: ApiDeps,
-  key: Database,
-  source: RecoverySource,
-  caller: Caller,
-): Promise<Recovery> {
-  const { store, secrets, clock } = deps;
-  const { namespace, name } = key;
-  const found = await membersOnHosts(deps, source.backup.status.prefix ?? '');
-  const handover = await requireHandover(deps, key, source, found);
-  const { database } = handover;
-  const { uid, generation } = database.metadata;
-  const recorded = migrateState(handover.state);
-  const connected = deps.agents.hosts().flatMap((host) => (host.connected ? host.facts.name : []));
-  const changes = changesSinceRecord(recorded, found, connected);
-  const storages = await writableStorages(deps, namespace);
-  const { spec, notes } = withExistingStorages(database.spec, storages);
-
-  const inherited = await inherit(deps, key, source, { caller, mode: 'takeOver' });
-  const restored = await restoreUsers(deps, key, source.record, (user) =>
-    applyDocument(deps, user, namespace, { by: caller.by, dryRun: false, absent: 'create' }),
-  );
+/** Call it once the MongoDBUsers exist. */
+async function storeState(
+  { store, secrets, clock }: ApiDeps,
+  handover: Handover,
+  found: readonly FoundMember[],
+  storages: readonly string[],
+): Promise<void> {
+  const { database, state: recorded } = handover;
+  const { uid } = database.metadata;
   const users = (await listAll(store, 'MongoDBUser'))
-    .filter((user) => pathOf(databaseKeyOf(user)) === pathOf(key))
+    .filter((user) => pathOf(databaseKeyOf(user)) === pathOf(database.metadata))
     .map(({ metadata, spec: { username, db } }) => ({ uid: metadata.uid, username, db }));
   for (const [path, value] of Object.entries(handover.secrets)) await secrets.put(path, secret(value));
   await secrets.ensure(ownerKeySecret(uid), () => randomBytes(32).toString('base64'));
@@ -130,6 +117,29 @@ export async function takeOver(
   const state = withoutLostObjects({ ...recorded, configVersion }, { users, storages });
   const value = markRestored(state, clock.now(), namedSource(database.spec));
   await store.commit({ state: { uid, version: (await store.loadState(uid))?.version ?? 0, value } });
+}
+
+export async function takeOver(
+  deps: ApiDeps,
+  key: Database,
+  source: RecoverySource,
+  caller: Caller,
+): Promise<Recovery> {
+  const { store, clock } = deps;
+  const { namespace, name } = key;
+  const found = await membersOnHosts(deps, source.backup.status.prefix ?? '');
+  const handover = await requireHandover(deps, key, source, found);
+  const { database, state } = handover;
+  const connected = connectedHosts(deps);
+  const changes = changesSinceRecord(state, found, connected);
+  const storages = await writableStorages(deps, namespace);
+  const { spec, notes } = withExistingStorages(database.spec, storages);
+
+  const inherited = await inherit(deps, key, source, { caller, mode: 'takeOver' });
+  const restored = await restoreUsers(deps, key, source.record, (user) =>
+    applyDocument(deps, user, namespace, { by: caller.by, dryRun: false, absent: 'create' }),
+  );
+  await storeState(deps, handover, found, storages);
   for (const object of handover.related)
     if (
       (isKind(object, 'Operation') || isKind(object, 'Restore')) &&
@@ -139,7 +149,7 @@ export async function takeOver(
   // The database is created last, so an interrupted request can be repeated.
   const created = await recreateObject(store, {
     ...database,
-    metadata: { ...database.metadata, generation: generation + 1 },
+    metadata: { ...database.metadata, generation: database.metadata.generation + 1 },
     spec: { ...spec, paused: changes.length > 0 },
   });
 
