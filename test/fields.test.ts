@@ -401,7 +401,7 @@ const SUBJECTS: readonly Subject[] = [
       bucket: 'backups',
       credentialsSecretRef: { name: 'keys' },
       serverSideEncryption: { algorithm: 'aws:kms' },
-      encryption: { passwordSecretKeyRef: { name: 'password' } },
+      encryption: { passwordSecretKeyRef: { name: 'password' }, recordSecrets: true },
     },
     variants: [
       { type: 'Filesystem', path: '/mnt/backups' },
