@@ -1,6 +1,10 @@
 import { expect, test } from 'vitest';
+import { Archived } from '../../../../../test/support/plan/archived.ts';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { DAY, SECOND } from '../../../../base/units.ts';
+import { GOAL_STEP } from '../../core/stepNames.ts';
+import { goalSteps } from './goals.ts';
+import { withBackup } from './state.ts';
 
 /** The distinct hashes of the goals that the members have been sent. */
 const hashesOf = ({ state }: BackupFixture): readonly number[] => [
@@ -18,4 +22,16 @@ test('the goal of a database with a recovery window keeps its hash', () => {
   f.storage = { encrypted: true, passwordRevision: '1' };
   f.perform();
   expect(hashesOf(f)).toEqual([500756234]);
+});
+
+test('rotated keys reach the archives while a snapshot to another storage runs', () => {
+  const db = new Archived();
+  db.state = withBackup(db.state, { applied: null, goals: {} });
+  db.addCopy('second');
+  db.perform(goalSteps(db.scene()));
+  db.add('long', 'Waiting', { type: 'snapshot', storage: 'second' });
+  db.perform();
+  expect(db.state.backup?.job?.task).toMatchObject({ name: 'long' });
+  db.storage = { ...db.storage, revision: 'rotated' };
+  expect(db.steps().filter(({ kind }) => kind === GOAL_STEP)).toHaveLength(3);
 });

@@ -112,8 +112,11 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
   // Its result can change the directory.
   const search = job === null ? due(searchSteps(input)) : [];
   if (search.length > 0) return search;
-  // A changed goal can restart the process that runs jobs, so goals and jobs never overlap.
-  const goals = job === null ? due(goalSteps(input)) : [];
+  // A goal can restart or stop PBM, which runs jobs. One that only changes the archives disturbs no snapshot, and may bring new keys.
+  const isSnapshotJob = job?.task.kind === 'backup' && job.task.snapshot !== undefined;
+  const goals = due(
+    goalSteps(input).filter(({ run, pbm }) => job === null || (isSnapshotJob && run && !pbm)),
+  );
   return due([
     ...following,
 
