@@ -91,7 +91,7 @@ export interface RunningAgent {
   connected(): readonly string[];
   /** Looks for new executables now instead of at the next interval. */
   rescan(): Promise<void>;
-  /** Lets go of everything; members run on (fail-static). `stopMembers` ends them first, for a demo that leaves nothing. */
+  /** Lets go of everything; members run on (fail-static). `stopMembers` ends them first, as if the control plane had ordered it. */
   close(options?: { readonly stopMembers?: boolean }): Promise<void>;
 }
 

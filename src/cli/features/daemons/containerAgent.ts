@@ -42,6 +42,7 @@ try {
   // The agent's own timers do not keep the process alive while it is disconnected.
   setInterval(() => {}, 60_000);
   await new Promise((resolve) => process.on('SIGTERM', resolve).on('SIGINT', resolve));
+  await agent.stopMembers();
   await agent.close({ stopMembers: true });
   process.exit(0);
 } catch (failure) {

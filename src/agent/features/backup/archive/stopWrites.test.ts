@@ -1,17 +1,18 @@
-import { type Document, type MongoClient, MongoServerError, Timestamp } from 'mongodb';
+import { type Document, type MongoClient, MongoNetworkError, MongoServerError, Timestamp } from 'mongodb';
 import { expect, test } from 'vitest';
 import { stopWrites, stopWritesAtOnce } from './stopWrites.ts';
 
 const opTime = (i: number) => ({ ts: new Timestamp({ t: 0, i }), t: 1 });
 
 /** Its secondaries cannot be elected, and it loses its majority during the forced stepdown. */
-function primaryFailingWith(code: number): MongoClient {
+function primaryFailingWith(code: number, closesAt = -1): MongoClient {
   const status = {
     myState: 1,
     members: [{ state: 2 }],
     optimes: { lastCommittedOpTime: opTime(7), appliedOpTime: opTime(8) },
   };
   const command = async ({ replSetStepDown, force }: Document) => {
+    if (closesAt-- === 0) throw new MongoNetworkError('connection closed');
     if (force) status.myState = 2;
     if (replSetStepDown) throw new MongoServerError({ code: force ? code : 262 });
     return status;
@@ -30,3 +31,11 @@ test.concurrent.for([
   expect(await stopWrites(primaryFailingWith(code), { asPrimary: 0, asSecondary: 0 })).toEqual(expected);
   expect(await stopWritesAtOnce(primaryFailingWith(code))).toEqual(expected);
 });
+
+test.concurrent.for([0, 1, 2, 3, 4, 5, 6, 7])(
+  'they are uploaded if the connection closes at command %i',
+  async (closesAt) => {
+    const stopped = await stopWrites(primaryFailingWith(189, closesAt), { asPrimary: 0, asSecondary: 0 });
+    expect(stopped).toEqual({ primary: 'this member', until: { ts: 7n, term: 1n } });
+  },
+);

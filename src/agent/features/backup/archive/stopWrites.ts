@@ -4,13 +4,13 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Document, MongoClient } from 'mongodb';
+import { type Document, type MongoClient, MongoServerError } from 'mongodb';
 import type { Position } from '../../../../backup/archive/layout.ts';
 import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
 import { succeeds } from '../../../../base/attempt.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
+import { isTemporaryCode } from '../../../../driver/errorCodes.ts';
 import { retry } from '../../../../system/retry.ts';
-import { isTimeout } from '../../../core/database/mongo.ts';
 import { appendNote } from './notes.ts';
 import { position } from './source.ts';
 
@@ -42,9 +42,12 @@ export interface Delays {
 const run = (client: MongoClient, command: Document, extraSeconds = 0): Promise<Document> =>
   client.db('admin').command(command, { timeoutMS: COMMAND_LIMIT + extraSeconds * SECOND });
 
+const mayPass = (error: unknown): boolean =>
+  !(error instanceof MongoServerError) || isTemporaryCode(error.code);
+
 /** Connects explicitly, because the driver does not do so again after its first attempt has failed. */
 const readStatus = (client: MongoClient): Promise<Document> =>
-  retry({ limit: STALL_LIMIT, pause: ATTEMPT_PAUSE, isTemporary: isTimeout }, async () =>
+  retry({ limit: STALL_LIMIT, pause: ATTEMPT_PAUSE, isTemporary: mayPass }, async () =>
     run(await client.connect(), { replSetGetStatus: 1 }),
   );
 
@@ -59,7 +62,7 @@ export async function stopWrites(client: MongoClient, delays: Delays): Promise<S
     const status = await readStatus(client);
     if (status['myState'] === PRIMARY) {
       if (!wasPrimary) await sleep(delays.asPrimary);
-      if (delays.asPrimary > 0) await endLastSecond(client);
+      if (delays.asPrimary > 0) await succeeds(endLastSecond(client));
       wasPrimary = true;
       majorityHasAll = await stepDown(client, status);
     } else if (status['myState'] !== SECONDARY) return null;
@@ -68,7 +71,8 @@ export async function stopWrites(client: MongoClient, delays: Delays): Promise<S
       return describeEnd(client, wasPrimary, majorityHasAll);
     } else await sleep(ATTEMPT_PAUSE);
   }
-  throw new Error('the member could not be kept from accepting writes');
+  // The member may accept more writes, but those that are committed by now must not be lost with them.
+  return describeEnd(client, wasPrimary, false);
 }
 
 /** Does not wait for the secondaries, which are stopping too. */
