@@ -16,12 +16,12 @@ function directoryWith(goal: object): string {
 }
 
 /** Opens the backups of a member whose mongod is down. */
-function open(directory: string): MemberBackups {
+function open(directory: string, hasConfig = () => true): MemberBackups {
   const config = goalConfig('canary');
   const unused = (): never => expect.unreachable();
   const backups = new MemberBackups({
     directory,
-    config: () => config,
+    config: () => (hasConfig() ? config : null),
     database: () => null,
     pid: () => null,
     dataPath: () => join(directory, 'volume', 'data'),
@@ -73,4 +73,17 @@ test('mongod stays stopped during a physical restore, even if the journal of the
   const backups = open(directory);
   expect(backups.facts).toEqual({});
   expect(backups.mongodHeldBecause).toBeDefined();
+});
+
+test('a goal that arrives before the configuration is acknowledged only with its archiver', async () => {
+  const archive = {
+    storage: { type: 'filesystem', path: '/backups' },
+    password: 'canary',
+    intervalMillis: 1_000,
+  };
+  let hasConfig = false;
+  const backups = open(directoryWith({ ...GOAL, withoutPbm: true, archive }), () => hasConfig);
+  hasConfig = true;
+  await vi.waitUntil(() => backups.facts.backup?.acknowledged === 3, { timeout: 30_000 });
+  expect(backups.facts.backup?.archive).toMatchObject({ location: '/backups' });
 });

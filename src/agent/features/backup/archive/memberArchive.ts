@@ -27,7 +27,7 @@ import {
   openClient,
 } from '../../../core/database/mongo.ts';
 import { DEFAULT_QUIESCE, quiesceMillis } from '../../../core/process/quiesce.ts';
-import type { BackupMember, BackupMethod, MemberStop } from '../method.ts';
+import type { BackupMember, BackupMethod, Convergence, MemberStop } from '../method.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
 import { SharedReads } from './sharedReads.ts';
 import { type Delays, stopWrites, stopWritesAtOnce } from './stopWrites.ts';
@@ -45,6 +45,8 @@ export class MemberArchive implements BackupMethod {
   readonly #shared = new SharedReads();
   /** The archives of the goal, and then those that have left it and report their last upload. */
   #archives: readonly RunningArchive[] = [];
+  /** A goal that has arrived before the member's configuration. */
+  #waitingGoal: BackupGoal | null = null;
 
   constructor(member: BackupMember) {
     this.#member = member;
@@ -57,6 +59,7 @@ export class MemberArchive implements BackupMethod {
   /** An archiver whose goal is unchanged keeps running, also when its place in the list changes. */
   follow(backupGoal: BackupGoal): void {
     const config = this.#member.config();
+    this.#waitingGoal = config === null ? backupGoal : null;
     if (config === null) return;
     const goals = archivesIn(backupGoal);
     const locations = goals.map(({ storage }) => storageLocation(storage));
@@ -66,6 +69,11 @@ export class MemberArchive implements BackupMethod {
       ...goals.map((goal) => this.#archiveFor(goal, config)),
       ...leaving.slice(0, MAX_COPIES + 2).map(({ archiver }) => ({ archiver })),
     ];
+  }
+
+  async converge(): Promise<Convergence> {
+    if (this.#waitingGoal !== null) this.follow(this.#waitingGoal);
+    return this.#waitingGoal === null ? 'reached' : 'pending';
   }
 
   close(): void {
