@@ -1,5 +1,6 @@
 /** Passes each command for a member to the part that runs it. */
 
+import { monotonicNow } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import { isBackupCommand } from '../../protocol/backups.ts';
 import type { SetExpiryCommand } from '../../protocol/expiry.ts';
@@ -58,11 +59,20 @@ export class MemberCommands {
     if (command.kind === 'compact') return Promise.resolve(this.#parts.compaction.start(command));
     if (command.kind === 'stopCompaction') return Promise.resolve(this.#parts.compaction.stop());
     if (command.kind === 'startMove') return Promise.resolve(this.#parts.drain.startMove(command));
-    return this.#queue.run(options.stepId, command.kind, () =>
-      command.kind === 'applySettings'
+    const { clock } = this.#parts;
+    const expiresAt = monotonicNow(clock) + options.timeoutMillis;
+    return this.#queue.run(options.stepId, command.kind, async () => {
+      // The control plane has given up by now, and its plan may have changed.
+      if (monotonicNow(clock) > expiresAt)
+        return refusedHere(
+          'OperationPending',
+          `${command.kind} expired while an earlier command ran`,
+          'transient',
+        );
+      return command.kind === 'applySettings'
         ? settings.apply(command, options.signal)
-        : this.#runOnDatabase(command, options).finally(() => observer.poke()),
-    );
+        : this.#runOnDatabase(command, options).finally(() => observer.poke());
+    });
   }
 
   /** A repeated step of this kind runs again. */

@@ -1,0 +1,25 @@
+import { expect, test, vi } from 'vitest';
+import { MemberCommands } from './commands.ts';
+
+test('a command whose time limit has passed in the queue does not run', async () => {
+  let now = 0;
+  const apply = vi.fn(async () => {
+    now += 2_000;
+    return { kind: 'done' };
+  });
+  const commands = new MemberCommands({ clock: { now: () => now }, settings: { apply } } as never);
+  const { signal } = new AbortController();
+  const outcomes = [5_000, 100, 3_000].map((timeoutMillis) =>
+    commands.run({ kind: 'applySettings' } as never, {
+      timeoutMillis,
+      stepId: String(timeoutMillis),
+      signal,
+    }),
+  );
+  expect(await Promise.all(outcomes)).toMatchObject([
+    { kind: 'done' },
+    { kind: 'refused', class: 'transient' },
+    { kind: 'done' },
+  ]);
+  expect(apply).toHaveBeenCalledTimes(2);
+});
