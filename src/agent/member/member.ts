@@ -275,6 +275,7 @@ export class Member {
     }
     if (config && this.#identity.refusal === null) this.#firstElection.observe(config, database);
     void this.#identity.checkGeneration(database);
+    if (client !== null && config?.role !== 'router') void this.features.compaction.inherit(client);
     integrity.databaseChanged();
     this.#context.changed();
   }

@@ -1,6 +1,7 @@
 // @builds 7.0 8.0 8.3
 
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { killChild } from '../../support/hosts.ts';
@@ -83,6 +84,37 @@ test('a time series and the oplog can be named, and a wrong name is reported', a
     expect.stringMatching(/no collection matches shop\.typo; returned .* of shop\.readings/),
   ]);
 });
+
+// Later series end the command as soon as it is killed.
+test.runIf(MONGODB.startsWith('7.'))(
+  'the command of a killed agent keeps its lock until the server has ended it',
+  async () => {
+    const slowDown = (stress: string) =>
+      db.commandOnEach({
+        setParameter: 1,
+        wiredTigerEngineRuntimeConfig: `timing_stress_for_test=[${stress}]`,
+      });
+    const isCompacting = async () =>
+      (await db.commandOnEach({ currentOp: 1, 'command.compact': 'slow' })).some(
+        ({ inprog }) => inprog.length > 0,
+      );
+    await fill(db, 'slow');
+    await deleteMost(db, 'slow');
+    await slowDown('checkpoint_slow');
+    const operation = await stack.operate({ type: 'Compact', collections: ['shop.slow'] }, 'shop');
+    await stack.until(isCompacting, 'the command');
+    const agent = stack.agents.get('local')!;
+    if (agent.kill('SIGKILL')) await once(agent, 'exit');
+    await stack.startAgent('local');
+    await db.untilOperation(operation, ({ message = '' }) =>
+      message.includes('finishes the current collection'),
+    );
+    await stack.run('cancel', operation);
+    await db.untilOperation(operation, ({ state }) => state === 'Cancelled');
+    expect(await isCompacting()).toBe(false);
+    await slowDown('');
+  },
+);
 
 test('a job holds its lock, continues after a restart of its agent, and stops when it is cancelled', async () => {
   await db.commandOnEach({ setParameter: 1, minSnapshotHistoryWindowInSeconds: 300 });

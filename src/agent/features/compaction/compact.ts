@@ -1,6 +1,6 @@
 /** Runs `compact` on the collections of one member, the largest first. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type MongoClient, Timestamp } from 'mongodb';
+import { type Document, type MongoClient, Timestamp } from 'mongodb';
 import { type Bytes, formatDuration, MIB, type Millis, SECOND } from '../../../base/units.ts';
 import { timeOf, timestampAt } from '../../../collections/oplog/timestamp.ts';
 import { codeOf, ignoreRefusal, NAMESPACE_NOT_FOUND } from '../../../driver/command.ts';
@@ -28,7 +28,7 @@ const ATTEMPTS = 3;
 /** The first wire version whose `compact` takes `freeSpaceTargetMB`, without which it skips files with under 20 MB free. */
 const WIRE_VERSION_8_0 = 25;
 
-interface Job {
+export interface Job {
   readonly command: CommandOf<'compact'>;
   readonly client: MongoClient;
   readonly dataPath: string;
@@ -39,14 +39,18 @@ interface Job {
   readonly update: (change: Partial<CompactionReport>) => void;
 }
 
-/** Ends the commands of any job, also of an earlier agent. */
-export async function killCompaction(client: MongoClient): Promise<void> {
-  const admin = client.db('admin');
-  const running = admin.aggregate([
-    { $currentOp: { allUsers: true } },
-    { $match: { 'command.comment': COMMENT } },
-  ]);
-  for (const { opid } of await running.toArray()) await admin.command({ killOp: 1, op: opid });
+/** The commands of any job, also of an earlier agent. */
+export const runningCommands = (client: MongoClient): Promise<Document[]> =>
+  client
+    .db('admin')
+    .aggregate([{ $currentOp: { allUsers: true } }, { $match: { 'command.comment': COMMENT } }])
+    .toArray();
+
+/** Returns whether there were any. Before 8.0, a killed `compact` still finishes its collection. */
+export async function killCompaction(client: MongoClient): Promise<boolean> {
+  const running = await runningCommands(client);
+  for (const { opid } of running) await client.db('admin').command({ killOp: 1, op: opid });
+  return running.length > 0;
 }
 
 export async function compactMember(job: Job): Promise<void> {
@@ -130,7 +134,7 @@ async function compactCollection(job: Job, collection: StoredCollection): Promis
       if (attempt === 1 && unused.deletedBytes >= LEAST_GAIN)
         await db.command({ ...scan, ...limits() }).catch(ignoreRefusal);
       signal.throwIfAborted();
-      await db.command({ compact: collection.name, force: true, ...target, ...limits() });
+      await db.command({ compact: collection.name, force: !job.command.asSecondary, ...target, ...limits() });
     } catch (failure) {
       if (codeOf(failure) === NAMESPACE_NOT_FOUND) return;
       if (attempt === ATTEMPTS || !BUSY.includes(codeOf(failure))) throw failure;

@@ -1,12 +1,15 @@
 /** Runs a member's compaction job in the background. Nothing is stored: the control plane sends another job if this one is lost. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { MongoClient } from 'mongodb';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import type { CompactionReport } from '../../../protocol/compaction.ts';
+import { type CompactionReport, INHERITED_JOB } from '../../../protocol/compaction.ts';
 import type { CommandOf, CommandOutcome, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import { abortable } from '../../../system/clock.ts';
+import { abortable, bounded, systemClock } from '../../../system/clock.ts';
 import { done } from '../../core/database/commandContext.ts';
 import { dropClient, endpointOf, internalLogin, openClient, refusal } from '../../core/database/mongo.ts';
 import { refusedHere } from '../commands/localRefusals.ts';
-import { compactMember, killCompaction } from './compact.ts';
+import { compactMember, type Job, killCompaction, runningCommands } from './compact.ts';
 
 interface Options {
   readonly servingConfig: () => MemberGoalConfig | null;
@@ -24,6 +27,7 @@ export class MemberCompaction {
   readonly #options: Options;
   #report: CompactionReport | undefined;
   #stopped = new AbortController();
+  #hasLooked = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -40,8 +44,21 @@ export class MemberCompaction {
     if (this.#report?.state === 'running')
       return refusedHere('OperationPending', 'another compaction is still running', 'transient');
     this.#stopped = new AbortController();
-    void this.#run(command, config);
+    void this.#run(command, config, (job) => compactMember({ ...job, command }));
     return done();
+  }
+
+  /** Stops the command of an agent that was killed, and reports it until it has ended. Never rejects. */
+  async inherit(observer: MongoClient): Promise<void> {
+    if (this.#hasLooked) return;
+    this.#hasLooked = true;
+    const running = await runningCommands(observer).catch(() => []);
+    const config = this.#options.servingConfig();
+    if (running.length === 0 || config === null || this.#report !== undefined) return;
+    this.stop();
+    await this.#run({ id: INHERITED_JOB, forMillis: 0 }, config, async ({ signal }) =>
+      signal.throwIfAborted(),
+    );
   }
 
   stop(): CommandOutcome {
@@ -49,8 +66,11 @@ export class MemberCompaction {
     return done();
   }
 
-  async #run(command: CommandOf<'compact'>, config: MemberGoalConfig): Promise<void> {
-    const { id, forMillis } = command;
+  async #run(
+    { id, forMillis }: Pick<CommandOf<'compact'>, 'id' | 'forMillis'>,
+    config: MemberGoalConfig,
+    work: (job: Omit<Job, 'command'>) => Promise<void>,
+  ): Promise<void> {
     let report: CompactionReport = {
       id,
       state: 'running',
@@ -69,6 +89,9 @@ export class MemberCompaction {
     update({});
     const end = performance.now() + forMillis;
     const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(Math.ceil(forMillis))]);
+    const noteStop = (): void => update({ isStopping: true });
+    if (signal.aborted) noteStop();
+    signal.addEventListener('abort', noteStop);
     const client = openClient(endpointOf(config), internalLogin(config));
     // It repeats, because a command that was sent just before the stop may not have begun yet.
     const killing = setInterval(
@@ -77,8 +100,7 @@ export class MemberCompaction {
     ).unref();
     const remaining = (): number => Math.max(0, Math.ceil(end - performance.now())) + SERVER_GRACE;
     try {
-      const work = compactMember({
-        command,
+      const working = work({
         client,
         dataPath: this.#options.dataPath(),
         signal,
@@ -86,11 +108,16 @@ export class MemberCompaction {
         report: () => report,
         update,
       });
-      await abortable(work, signal, STOPS_WITHIN);
+      await abortable(working, signal, STOPS_WITHIN);
       update({ state: 'succeeded' });
     } catch (failure) {
-      if (signal.aborted) update({ state: this.#stopped.signal.aborted ? 'stopped' : 'expired' });
-      else update({ state: 'failed', message: `${report.message}: ${refusal(failure).message}` });
+      const outcome: Partial<CompactionReport> = signal.aborted
+        ? { state: this.#stopped.signal.aborted ? 'stopped' : 'expired' }
+        : { state: 'failed', message: `${report.message}: ${refusal(failure).message}` };
+      // The job keeps its maintenance lock for as long as the server shows its command.
+      while (await bounded(systemClock, killCompaction(client), STOPS_WITHIN).catch(() => false))
+        await sleep(KILL_INTERVAL, undefined, { ref: false });
+      update(outcome);
     } finally {
       clearInterval(killing);
       dropClient(client);

@@ -70,6 +70,12 @@ export class SnapshotServer {
     return (await this.#run('', 'admin', { currentOp: 1, opid: null, active: null }))['fsyncLock'] === true;
   }
 
+  /** Includes a command that was killed, and one that a user has sent. */
+  async isCompacting(): Promise<boolean> {
+    const { inprog } = await this.#run('', 'admin', { currentOp: 1, 'command.compact': { $exists: true } });
+    return inprog.length > 0;
+  }
+
   connect(): Promise<unknown> {
     return this.#run('', 'admin', { ping: 1 });
   }

@@ -50,6 +50,8 @@ export async function underLock<T>(
   // On a primary, the lock first waits for open transactions, which has no bound.
   const need = needOf(status, voters, isPrimary ? options.interrupts : interrupts);
   if (need !== null) throw new Error(`not locked: ${need}`);
+  if (await server.isCompacting())
+    throw new Error('not locked: the member is running compact, and all writes would wait for its end');
   const stalls = needOf(status, voters, false) !== null && { stalledWrites: true };
   const ended = new AbortController();
   const signal = AbortSignal.any([options.signal, ended.signal]);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
 import { HOUR, MIB, MINUTE } from '../../../../base/units.ts';
-import type { CompactionReport } from '../../../../protocol/compaction.ts';
+import { type CompactionReport, INHERITED_JOB } from '../../../../protocol/compaction.ts';
 import type { Step } from '../../core/decisions.ts';
 import type { OperationRequest } from '../../core/operations/types.ts';
 import type { Observed } from '../../core/types.ts';
@@ -135,6 +135,23 @@ test.for([
   for (let i = 0; i < 5; i++) expect(set.end('expired', MIB).pass()).toBe('compact orders-1');
   for (let i = 0; i < 3; i++) set.end(state).pass();
   expect(set.state.ended).toMatchObject([{ state: 'Failed', message: expect.stringContaining(message) }]);
+});
+
+test('a job stops when its member is elected, and the secondaries go first', () => {
+  const set = new Compaction(desired());
+  set.pass();
+  set.states = ['SECONDARY', 'PRIMARY', 'SECONDARY'];
+  expect([set.pass(), set.pass()]).toEqual(['stopCompaction orders-1', 'compact orders-0']);
+});
+
+test('the command of a killed agent keeps the lock until the server has ended it', () => {
+  const set = new Compaction(desired());
+  set.pass();
+  set.reports.set('orders-1', { ...set.reports.get('orders-1')!, id: INHERITED_JOB, isStopping: true });
+  set.now += 2 * HOUR;
+  set.requests = [{ ...REQUEST, cancelRequested: true }];
+  expect([set.pass(), set.locked]).toEqual(['wait Compacting', ['orders-1']]);
+  expect([set.end('stopped').pass(), set.locked]).toEqual(['converged', []]);
 });
 
 test('a job that no operation wants is stopped', () => {

@@ -1,6 +1,6 @@
 /** The Compact operation: its rules, and how the reports of its jobs add up. */
 import { type Bytes, formatBytes, formatList, MIB, type Millis, SECOND } from '../../../../base/units.ts';
-import { type CompactionReport, NAMED_COLLECTIONS } from '../../../../protocol/compaction.ts';
+import { type CompactionReport, INHERITED_JOB, NAMED_COLLECTIONS } from '../../../../protocol/compaction.ts';
 import { missingFeature } from '../../../../protocol/features.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
 import type { MemberView } from '../../core/interpret.ts';
@@ -21,7 +21,8 @@ const NOTABLE: Bytes = 64 * MIB;
 
 export function reportOf(cluster: Cluster, { member, id }: CompactionJob): CompactionReport | undefined {
   const report = findView(cluster, member)?.facts?.compaction;
-  return report?.id === id ? report : undefined;
+  const isInherited = report?.id === INHERITED_JOB && report.state === 'running';
+  return report?.id === id || isInherited ? report : undefined;
 }
 
 /** The members that the operation has yet to compact. Those that are leaving are skipped. */

@@ -35,14 +35,13 @@ export const planCompaction: Planner = (input) => {
   const operation = runningWork(input.state, 'Compact');
   if (operation === undefined) return null;
   const { job } = operation.work;
-  if (job !== undefined)
-    return verdict([
-      wait(
-        'Compacting',
-        `${job.member} is ${reportOf(input, job)?.message ?? 'starting to compact'}`,
-        job.member,
-      ),
-    ]);
+  if (job !== undefined) {
+    const { isStopping, message = 'starting to compact' } = reportOf(input, job) ?? {};
+    const activity = isStopping
+      ? 'stopping; before 8.0, MongoDB first finishes the current collection'
+      : message;
+    return verdict([wait('Compacting', `${job.member} is ${activity}`, job.member)]);
+  }
   const remaining = remainingMembers(input, operation);
   const next = remaining.find((view) => stateOf(view) !== 'PRIMARY') ?? remaining[0];
   return next === undefined ? null : verdict([obstacleTo(input, next) ?? begin(input, operation, next)]);
@@ -88,8 +87,9 @@ function begin(input: PlannerInput, operation: Running<'Compact'>, view: MemberV
   if (stepsDownFirst(input, operation, view))
     return backingOff(input, 'stepDown', replicaSet) ?? stepDownAction(view.member, 'Compacting');
   const id = `${operation.uid}/${operation.work.endedJobs}`;
-  const role = stateOf(view) === 'PRIMARY' ? 'the primary' : 'a secondary';
-  const step = { kind: 'compact', member: name, id, until: jobEnd(input) } as const;
+  const asSecondary = stateOf(view) !== 'PRIMARY';
+  const role = asSecondary ? 'a secondary' : 'the primary';
+  const step = { kind: 'compact', member: name, id, until: jobEnd(input), asSecondary } as const;
   return (
     backingOff(input, 'compact', name) ??
     actOn(name, 'Compacting', step, `return the unused space of ${role}`)
@@ -123,7 +123,9 @@ function jobEnd({ desired, state, now }: PlannerInput): Millis {
 
 /** Stops a job that is no longer wanted or safe, or that is in the way of a backup or of another disruption. */
 export function planCompactionStop(input: PlannerInput, others: Plan, definitionOf: DefinitionOf): Plan {
-  const running = input.all.filter(({ facts }) => facts?.compaction?.state === 'running');
+  const running = input.all.filter(
+    ({ facts }) => facts?.compaction?.state === 'running' && !facts.compaction.isStopping,
+  );
   if (running.length === 0) return others;
   const operation = runningWork(input.state, 'Compact');
   const job = operation && !isCancelled(input, operation) ? operation.work.job : undefined;
@@ -131,7 +133,8 @@ export function planCompactionStop(input: PlannerInput, others: Plan, definition
   const yields =
     runningBackup(input.state) !== null ||
     others.act?.steps.some((step) => definitionOf(step).disruptions(step, input).length > 0);
-  const wanted = own && !yields && pauseOf(input, own) === null ? job.id : undefined;
+  const wasElected = own && job.asSecondary && stateOf(own) === 'PRIMARY';
+  const wanted = own && !wasElected && !yields && pauseOf(input, own) === null ? job.id : undefined;
   const steps = running
     .filter(({ facts }) => facts?.compaction?.id !== wanted)
     .map(({ member }) => ({ kind: 'stopCompaction', member: member.name }) as const);

@@ -28,12 +28,15 @@ export const COMPACTION_STEPS: StepTable<CompactionStep> = {
       locksHeld: (state) => [runningWork(state, 'Compact')?.work.job?.member ?? []].flat(),
     },
     disruptions: ({ member }) => [{ ...strongLock(member, 'compaction'), duration: JOB_LIMIT + MINUTE }],
-    onIntent: (state, { member, id, until }, { now }) =>
-      withWork(state, 'Compact', () => ({ job: { member, id, until, sentAt: now } })),
+    onIntent: (state, { kind: _, ...job }, { now }) =>
+      withWork(state, 'Compact', () => ({ job: { ...job, sentAt: now } })),
     onCancel: withoutJob,
     onFailure: withoutJob,
     predict: predictCompacted,
-    describe: () => ({ impact: 'the member keeps serving, but is slower' }),
+    describe: () => ({
+      impact:
+        'the member keeps serving, but is slower; before MongoDB 8.0, a stop waits for the current collection',
+    }),
   },
   stopCompaction: { ...MEMBER_JOB, guard: () => null },
 };

@@ -1,6 +1,12 @@
 export type CompactionStep =
   /** Starts a job, which ends by itself at `until`. */
-  | { readonly kind: 'compact'; readonly member: string; readonly id: string; readonly until: number }
+  | {
+      readonly kind: 'compact';
+      readonly member: string;
+      readonly id: string;
+      readonly until: number;
+      readonly asSecondary?: boolean;
+    }
   | { readonly kind: 'stopCompaction'; readonly member: string };
 
 /** The progress of a Compact operation. Each member may need several jobs. */
@@ -24,6 +30,8 @@ export interface CompactionJob {
   readonly id: string;
   readonly sentAt: number;
   readonly until: number;
+  /** The member was a secondary when the job was planned. */
+  readonly asSecondary?: boolean;
 }
 
 export interface Freed {
