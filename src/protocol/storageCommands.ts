@@ -86,7 +86,12 @@ export const storageCommand = union('kind', {
   /** Reads a part of the snapshots and of the oplog archive, and checks their hashes. It continues in the background. */
   readBack: { storage, snapshots, ...READ_BACK_FIELDS, keyFiles },
   /** Deletes the backups, snapshots, oplog chunks and markers directly at the prefix, and no other files. */
-  purge: { storage, snapshots },
+  purge: {
+    storage,
+    snapshots,
+    /** Nothing is deleted if a backup's metadata is listed, even if that cannot be read. */
+    onlyWithoutBackups: flag.exactOptional(),
+  },
 });
 export type StorageCommand = z.output<typeof storageCommand>;
 export type MarkerCommand = Extract<StorageCommand, { readonly kind: 'marker' }>;

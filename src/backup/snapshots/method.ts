@@ -78,6 +78,7 @@ interface Check {
   fingerprint: string | null;
   running: Promise<void> | null;
   verdict: Verdict;
+  hasFailed?: boolean;
   /** When the first and the last of the checks in a row began that have found damage. */
   damage?: { readonly since: Millis; readonly at: Millis } | undefined;
 }
@@ -109,14 +110,17 @@ export async function checkSnapshots(
       .then(
         (problemOf) => ({
           fingerprint,
+          hasFailed: false,
           verdict: { problemOf: problemOf ?? (() => undefined) },
           damage: problemOf && { since: damage?.since ?? at, at },
         }),
         (error: unknown) => {
+          // A single failure is often only the lock of a snapshot or a prune.
           const result = storageFailure(repository.storage, explained(error));
           return {
             fingerprint: null,
-            verdict: { ...check.verdict, ...(!result.ok && { failure: result.message }) },
+            hasFailed: true,
+            verdict: { ...check.verdict, ...(check.hasFailed && !result.ok && { failure: result.message }) },
           };
         },
       )

@@ -75,7 +75,7 @@ export async function listBackups(
 }
 
 /** Deletes all backups, the saved oplog and the record. Metadata goes first, so a partly deleted backup is never listed. */
-export async function deleteBackups(files: StorageFiles): Promise<void> {
+export async function deleteBackups(files: StorageFiles, onlyWithoutBackups = false): Promise<void> {
   const metadataKeys: string[] = [];
   const otherKeys: string[] = [];
   for await (const { key } of files.list('')) {
@@ -83,6 +83,7 @@ export async function deleteBackups(files: StorageFiles): Promise<void> {
     if (owner !== undefined) (owner.metadata?.test(key) ? metadataKeys : otherKeys).push(key);
     else if (key.startsWith(RECORD_FILE)) otherKeys.push(key);
   }
+  if (onlyWithoutBackups && metadataKeys.length > 0) return;
   await inBatches(metadataKeys, (key) => files.remove(key));
   await inBatches(otherKeys, (key) => files.remove(key));
   // restic creates its directories before it needs them.

@@ -176,7 +176,7 @@ async function dispatch(
       else await deleteBackup(files, command.backup);
       return done;
     case 'purge':
-      await deleteBackups(files);
+      await deleteBackups(files, command.onlyWithoutBackups);
       return done;
   }
 }

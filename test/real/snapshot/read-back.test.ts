@@ -274,6 +274,11 @@ test('a deletion names the process that holds a lock', async () => {
   });
 });
 
+test('the clean-up of an unused directory stops at the metadata of a backup', async () => {
+  await send({ kind: 'purge', onlyWithoutBackups: true });
+  expect(await listFiles(files, '')).toHaveLength(intact.size);
+});
+
 test('a storage that seems empty gets no new repository', async () => {
   const preparing = gateway.lying(
     ['omitted', 'notFound'],
@@ -299,6 +304,7 @@ test.each(['/index/', '/data/', '/snapshots/'])(
       async () => {
         const { faults } = await readBack();
         expect(faults[0]).toMatchObject({ kind: 'unread', message: expect.stringContaining('HTTP 403') });
+        await listing();
         for (const { problem, checkFailure } of (await listing()).backups)
           expect([problem, checkFailure]).toEqual([undefined, expect.stringMatching(/Access ?Denied/)]);
       },

@@ -36,6 +36,7 @@ import {
   databaseKeyOf,
   hasSnapshots,
   isBackupOf,
+  resticIdsOf,
   storageKeyOf,
 } from './objects.ts';
 import { failuresOf, updateMarks } from './restoreMarks.ts';
@@ -187,7 +188,7 @@ async function deleteFiles(
     if (!inUse && !others.some(isKept) && (deleted.ok || access)) {
       const { found } = succeeded(await run({ kind: 'list', ...folder }));
       if (found.every(({ backups }) => backups.length === 0)) {
-        succeeded(await run({ kind: 'purge', ...folder }));
+        succeeded(await run({ kind: 'purge', ...folder, onlyWithoutBackups: true }));
         return null;
       }
     }
@@ -196,9 +197,4 @@ async function deleteFiles(
   } catch (failure) {
     return { message: asBelayError(failure).message, isError: true };
   }
-}
-
-function resticIdsOf({ status }: BackupObject): readonly string[] {
-  const { id, parts } = status?.snapshot ?? {};
-  return parts?.flatMap((part) => [part.id, part.oplogId]) ?? (id ? [id] : []);
 }

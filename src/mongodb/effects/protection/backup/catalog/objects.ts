@@ -20,6 +20,12 @@ export const backupsAmong = (users: readonly StorageUser[]): readonly BackupObje
 export const hasSnapshots = (backups: readonly BackupObject[]): boolean =>
   backups.some((backup) => backup.spec.type === 'snapshot');
 
+/** The restic snapshots that a restore of this backup needs. */
+export function resticIdsOf({ status }: BackupObject): readonly string[] {
+  const { id, parts } = status?.snapshot ?? {};
+  return parts?.flatMap((part) => [part.id, part.oplogId]) ?? (id ? [id] : []);
+}
+
 /** The MongoDB that an object names. The namespace defaults to the object's. */
 export function databaseKeyOf(object: {
   readonly metadata: Pick<ObjectKey, 'namespace'>;

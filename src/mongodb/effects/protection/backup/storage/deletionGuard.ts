@@ -11,6 +11,7 @@ import {
   type BackupObject,
   backupsAmong,
   databaseKeyOf,
+  resticIdsOf,
   type StorageObject,
 } from '../catalog/objects.ts';
 import { comparisonOf, isSamePlace, markerAt, type Place, samePlaceText } from './samePlace.ts';
@@ -71,9 +72,7 @@ function inSharedPlace(
   if (command.kind !== 'deleteBackup') return destinations[0] === own ? command : SKIPPED;
   if (backups.some(({ status }) => storedNameOf(status ?? {}) === command.backup)) return SKIPPED;
   const { resticIds } = command;
-  const needed = backups
-    .flatMap(({ status }) => status?.snapshot ?? [])
-    .flatMap(({ id, parts }) => parts?.flatMap((part) => [part.id, part.oplogId]) ?? id);
+  const needed = backups.flatMap(resticIdsOf);
   return resticIds && needed.length > 0
     ? { ...command, resticIds: { ...resticIds, needed: [...resticIds.needed, ...needed] } }
     : command;

@@ -365,7 +365,10 @@ export class StorageChecks implements Reconciler {
     const database = sought[0] && informer.get(databaseKeyOf(sought[0]));
     const isArchiving = database?.status?.backup?.pitr === 'Running';
     const neighbours = others.filter((user) => folderOf(user) === folderOf(sought[0]));
+    // The backups still count as checked, because retention may have to free the space that a repair needs.
+    const cause = stored?.backups.find(({ checkFailure }) => checkFailure)?.checkFailure;
     return {
+      ...(cause && { failure: `the check of their repository failed: ${cause}` }),
       checked: expected.map(uidOf),
       ...compareWithListing(expected, stored, { awaited, isArchiving }),
       unreported: unreportedBackups(candidates, neighbours, stored?.backups ?? []),
@@ -455,13 +458,15 @@ function resultOf(folder: string, listing: Listing, backups: readonly BackupObje
 function failuresIn(
   results: readonly FolderResult[],
 ): readonly { readonly message: string; readonly folders: readonly string[]; readonly count: number }[] {
-  const failed = results.filter(({ failure, unchecked }) => failure && unchecked.length > 0);
+  const failed = results.filter(
+    ({ failure, checked, unchecked }) => failure && checked.length + unchecked.length > 0,
+  );
   const named = [...new Set(failed.map(({ failure }) => failure))].slice(0, MOST_CAUSES);
   const causeOf = ({ failure = '' }: Listing): string =>
     named.includes(failure) ? failure : "listing them failed, like others in the storage's warnings";
   return [...Map.groupBy(failed, causeOf)].map(([message, group]) => ({
     message,
     folders: group.map(({ folder }) => folder),
-    count: group.flatMap(({ unchecked }) => unchecked).length,
+    count: group.flatMap(({ checked, unchecked }) => [...checked, ...unchecked]).length,
   }));
 }

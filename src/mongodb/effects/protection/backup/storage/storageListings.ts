@@ -18,7 +18,7 @@ export interface Listing {
   readonly missing: readonly string[];
   readonly findings: readonly StorageFinding[];
   readonly unreported?: readonly UnreportedBackup[];
-  /** Why the folder could not be listed. */
+  /** Why the folder could not be listed, or its repository not be checked. */
   readonly failure?: string;
 }
 
