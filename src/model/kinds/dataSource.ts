@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
 import { type DeepReadonly, nameText } from '../schema/fields.ts';
 import { booleanAt, isMap, type Loose, textAt } from '../schema/paths.ts';
-import { type DataSource, dataSourceSchema, onePoint } from './mongodbParts.ts';
+import { type DataSource, dataSourceSchema, fallbackField, onePoint } from './mongodbParts.ts';
 
 export const dataSourceFieldSchema = z
   .strictObject({
@@ -12,6 +12,9 @@ export const dataSourceFieldSchema = z
     backup: dataSourceSchema.shape.backup
       .optional()
       .describe('Name of the Backup. Required without storage.'),
+    fallback: fallbackField.describe(
+      `${fallbackField.description} With optional, a copy replaces an unreachable storage only if this is true.`,
+    ),
     storage: nameText('main')
       .optional()
       .describe(
@@ -62,7 +65,7 @@ export function dataSourceProblems(spec: Loose): readonly Problem[] {
     return [
       problem('storage', 'is not supported on Zerops, where no host can read it before the members exist'),
     ];
-  const selectors = ['backup', 'namespace', 'pointInTime', 'oplogPosition', 'fallback'].filter(
+  const selectors = ['backup', 'namespace', 'pointInTime', 'oplogPosition'].filter(
     (field) => field in dataSource,
   );
   // A storage that the backups have left would return outdated data.

@@ -156,6 +156,9 @@ test('while the bucket refuses everything, a new backup and a recreated database
   await archivedTime(db, 'last');
   const before = await contents(db);
   await db.delete();
-  db = await Database.create(stack, 'shop', { ...SPEC, dataSource: { storage: 'main', optional: true } });
+  db = await Database.create(stack, 'shop', {
+    ...SPEC,
+    dataSource: { storage: 'main', optional: true, fallback: true },
+  });
   expect(await contents(db)).toEqual(before);
 });

@@ -245,6 +245,6 @@ function cpus(text: string | undefined): number | null {
 function dataSourceOf(spec: Parameters<typeof namedSource>[0]): Pick<Desired, 'clone' | 'ownData'> {
   const clone = namedSource(spec);
   if (clone !== undefined) return { clone };
-  const { storage, pauseExpiry } = spec.dataSource ?? {};
-  return storage === undefined ? {} : { ownData: { storage, pauseExpiry } };
+  const { storage, pauseExpiry, fallback } = spec.dataSource ?? {};
+  return storage === undefined ? {} : { ownData: { storage, pauseExpiry, fallback } };
 }

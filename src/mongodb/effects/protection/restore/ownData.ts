@@ -30,17 +30,27 @@ async function findOnCopies(work: Work, storage: string, cause: string): Promise
 export async function findOwnData(work: Work): Promise<Effect> {
   const { ownData } = work.desired;
   check(ownData !== undefined && work.findOwnData !== undefined, 'restore', 'no storage can be searched');
-  const { storage, pauseExpiry } = ownData;
+  const { storage, pauseExpiry, fallback } = ownData;
   const failures = retryOf(work.state, 'findOwnData', 'cluster')?.failures ?? 0;
   try {
     const found = await work.findOwnData(work, storage).catch(async (error: unknown) => {
       const { code, message } = asBelayError(error);
       const isDown = OUTAGES.includes(code) && failures >= FAILURES_BEFORE_COPIES;
-      const onCopy = isDown ? await findOnCopies(work, storage, message) : null;
+      const onCopy = isDown && fallback ? await findOnCopies(work, storage, message) : null;
       if (onCopy === null) throw error;
       return onCopy;
     });
-    return done(found === null ? {} : { dataSource: { ...found, ...(pauseExpiry && { pauseExpiry }) } });
+    return done(
+      found === null
+        ? {}
+        : {
+            dataSource: {
+              ...found,
+              ...(pauseExpiry && { pauseExpiry }),
+              ...(fallback === false && { fallback }),
+            },
+          },
+    );
   } catch (error) {
     // No failure is final, because the storage can change without Belay noticing.
     const { code, message } = asBelayError(error);

@@ -105,7 +105,11 @@ export interface Desired extends DesiredExposure {
   /** Present if `spec.dataSource` names a Backup. */
   readonly clone?: DataSource;
   /** Present if `spec.dataSource` names the storage from which a database without data recovers. */
-  readonly ownData?: { readonly storage: string; readonly pauseExpiry?: boolean | undefined };
+  readonly ownData?: {
+    readonly storage: string;
+    readonly pauseExpiry?: boolean | undefined;
+    readonly fallback?: boolean | undefined;
+  };
   /** The database runs in a container, whose volume may have replaced a lost one. */
   readonly findsEarlierData?: true;
   readonly deleting: null | {

@@ -13,8 +13,14 @@ import {
 import { retryOf } from '../../core/state.ts';
 import { BACKGROUND_STEP, clusterTarget, type StepTable } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
+import { copiesOf } from '../backup/destinations.ts';
 import { withRestore } from '../restore/state.ts';
 import type { OwnDataStep } from '../restore/types.ts';
+
+const USE_COPY = editSpec(
+  'to recover from a copy while the storage is unreachable, set spec.dataSource.fallback to true; the database then lacks any writes that the copy has missed',
+  'spec.dataSource.fallback',
+);
 
 const withoutSearch = ({ searchesOwnData: _, ...state }: State): State => ({
   ...state,
@@ -40,6 +46,7 @@ export const planOwnData: Planner = (input) => {
       manual(
         'correct the storage or its Secrets; the search is repeated, and the database starts empty if the storage then has no backups of it',
       ),
+      ...(copiesOf(input).length > 0 && !desired.ownData.fallback ? [USE_COPY] : []),
       editSpec(
         'to start empty, remove spec.dataSource; the backups stay, and the status then offers to restore them',
         'spec.dataSource',
