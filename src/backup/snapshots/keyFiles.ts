@@ -8,7 +8,7 @@ import { REPOSITORY, type Restic, ResticError, runRestic } from './cli.ts';
 import { stateOf } from './suspects.ts';
 
 export const CONFIG = `${REPOSITORY}/config`;
-const KEYS = `${REPOSITORY}/keys/`;
+export const KEYS = `${REPOSITORY}/keys/`;
 const isKey = (key: string): boolean => /^restic\/keys\/[0-9a-f]{64}$/.test(key);
 
 /** The config and the intact keys, and the keys whose content does not match their name. */

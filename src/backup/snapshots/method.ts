@@ -18,7 +18,7 @@ import { storageFailure } from '../storage/failure.ts';
 import { inBatches, type StorageFiles } from '../storage/files.ts';
 import { archivedBackup } from '../storage/listingCache.ts';
 import { REPOSITORY, type Restic, type ResticRun } from './cli.ts';
-import { CONFIG } from './keyFiles.ts';
+import { CONFIG, KEYS } from './keyFiles.ts';
 import {
   readSnapshotMetadata,
   resticIdsOf,
@@ -92,6 +92,9 @@ export async function checkSnapshots(
   repository: SnapshotRepository,
   sizes: Sizes,
 ): Promise<Verdict> {
+  // restic would blame the password.
+  if (![...sizes.keys()].some((key) => key.startsWith(KEYS)))
+    return { problemOf: () => `${KEYS} has no key file` };
   const location = storageLocation(repository.storage);
   const check = checks.get(location) ?? {
     fingerprint: null,

@@ -279,6 +279,11 @@ test('the clean-up of an unused directory stops at the metadata of a backup', as
   expect(await listFiles(files, '')).toHaveLength(intact.size);
 });
 
+test('a missing key is not blamed on the password', async () => {
+  await files.remove(keyWith('restic/keys/'));
+  expect((await listing()).backups[0]?.problem).toBe('restic/keys/ has no key file');
+});
+
 test('a storage that seems empty gets no new repository', async () => {
   const preparing = gateway.lying(
     ['omitted', 'notFound'],
