@@ -13,16 +13,18 @@ export const snapshotFile = (name: string): string => `${name}.snapshot.json`;
 
 const checksumOf = (fields: unknown): string => hash('sha256', JSON.stringify(fields));
 
-/** Null if the file is missing or cannot be parsed. `name` may begin with a directory. Files from before 0.7.0 have no checksum. */
-export const readSnapshotMetadata = (
-  files: StorageFiles,
-  name: string,
-): Promise<(SnapshotMetadata & { readonly isAltered?: true }) | null> =>
-  readParsed(files, snapshotFile(name), (data) => {
-    const { checksum, ...fields } = JSON.parse(String(data));
-    const isAltered = checksum !== undefined && checksum !== checksumOf(fields);
-    return { ...snapshotMetadata.parse(fields), ...(isAltered && { isAltered }) };
-  });
+type StoredMetadata = SnapshotMetadata & { readonly isAltered?: true };
+
+/** Files from before 0.7.0 have no checksum. */
+export function parseSnapshotMetadata(data: Buffer): StoredMetadata {
+  const { checksum, ...fields } = JSON.parse(String(data));
+  const isAltered = checksum !== undefined && checksum !== checksumOf(fields);
+  return { ...snapshotMetadata.parse(fields), ...(isAltered && { isAltered }) };
+}
+
+/** Null if the file is missing or cannot be parsed. `name` may begin with a directory. */
+export const readSnapshotMetadata = (files: StorageFiles, name: string): Promise<StoredMetadata | null> =>
+  readParsed(files, snapshotFile(name), parseSnapshotMetadata);
 
 export const writeSnapshotMetadata = (files: StorageFiles, metadata: SnapshotMetadata): Promise<void> =>
   files.write(

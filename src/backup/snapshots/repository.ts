@@ -144,10 +144,9 @@ export async function repairRepository(
     (await withFiles(restic, run.signal, (files) => setAsideDamagedKeys(restic, files, run.signal)))
   )
     return repairRepository(restic, readData, run);
-  const suspects = await withFiles(restic, run.signal, async (files) => {
-    for (const id of broken ?? []) await examine(files, repositoryKey('data', id));
-    return (await listSuspects(files)).filter(({ type }) => type === 'data');
-  });
+  for (const id of broken ?? [])
+    await withFiles(restic, run.signal, (files) => examine(files, repositoryKey('data', id)));
+  const suspects = await suspectPacks(restic, run);
   if (broken === null && suspects.length === 0) return false;
   const pending = suspects.filter(({ isSalvaged }) => !isSalvaged);
   const usesSuspects = async (): Promise<boolean> =>

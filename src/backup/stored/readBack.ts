@@ -1,5 +1,6 @@
 /** Reads the next part of a database's snapshots and oplog archive back, and again the files that have read wrong. */
 import { hash, randomInt } from 'node:crypto';
+import { attempt } from '../../base/attempt.ts';
 import type { Bytes } from '../../base/units.ts';
 import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { discardedBuffers } from '../../internals/v8.ts';
@@ -10,7 +11,7 @@ import { ArchiveKeys, MissingKey, WrongKey } from '../archive/keys.ts';
 import { ARCHIVE, ARCHIVE_FILE, allSegmentsAmong, keyFileOf, type Segment } from '../archive/layout.ts';
 import { REPOSITORY, type Restic } from '../snapshots/cli.ts';
 import { CONFIG, restoreKeyFiles } from '../snapshots/keyFiles.ts';
-import { readSnapshotMetadata, SNAPSHOT_FILE } from '../snapshots/metadata.ts';
+import { parseSnapshotMetadata, SNAPSHOT_FILE } from '../snapshots/metadata.ts';
 import { examine, HASHED_FILE, listSuspects } from '../snapshots/suspects.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import { storageFailure } from '../storage/failure.ts';
@@ -150,13 +151,11 @@ export class ReadBack {
   async #metadata(): Promise<readonly Item[]> {
     const listed = await Array.fromAsync(this.#files.list('', { shallow: true }));
     return listed.flatMap(({ key, size }) => {
-      const name = SNAPSHOT_FILE.exec(key)?.[2];
-      if (name === undefined) return [];
+      if (!SNAPSHOT_FILE.test(key)) return [];
       const read = async (): Promise<Outcome> => {
         const data = await this.#files.read(key);
         if (data === null) return 'missing';
-        const metadata = await readSnapshotMetadata({ ...this.#files, read: async () => data }, name);
-        return metadata === null || metadata.isAltered ? 'damaged' : 'sound';
+        return attempt(() => parseSnapshotMetadata(data).isAltered, true) ? 'damaged' : 'sound';
       };
       return { key, size, isDoubted: false, read };
     });

@@ -31,7 +31,7 @@ export const progressOf = (snapshots: readonly Snapshot[]): ReadBackProgress | u
   snapshots.flatMap(({ readBack }) => readBack ?? []).sort((a, b) => b.count - a.count)[0];
 
 /** The ends of the segments that restores have failed on. */
-export const doubtedTimes = (snapshots: readonly Snapshot[]): readonly Millis[] => [
+const doubtedTimes = (snapshots: readonly Snapshot[]): readonly Millis[] => [
   ...new Set(
     snapshots.flatMap(({ status, replayLimit }) => (status.continuous && replayLimit?.damagedUntil) || []),
   ),
@@ -81,14 +81,15 @@ function recheckAt({ at, doubts, doubtedSince, failure }: ReadBackProgress, curr
   return at + Math.min(Math.max(at - doubtedSince, FIRST_RETRY), failure ? HOUR : LONGEST_INTERVAL);
 }
 
-const NO_PROGRESS: ReadBackProgress = {
-  ...{ count: 0, at: 0, period: 0, since: 0, turnAt: 0, after: null },
-  ...{ readBytes: 0, totalBytes: 0, credit: 0, faults: [], doubts: '' },
-};
+const lastProgress = (snapshots: readonly Snapshot[], now: Millis): ReadBackProgress =>
+  progressOf(snapshots) ?? {
+    ...{ count: 0, at: 0, period: 0, since: now, turnAt: 0, after: null },
+    ...{ readBytes: 0, totalBytes: 0, credit: 0, faults: [], doubts: '' },
+  };
 
 /** `snapshots` are those of one directory, oldest first. The request is valid only if it is due. */
 export function nextReading(policy: ProofPolicy, snapshots: readonly Snapshot[], now: Millis): Reading {
-  const last = progressOf(snapshots) ?? { ...NO_PROGRESS, since: now };
+  const last = lastProgress(snapshots, now);
   const period = millisOf(policy.readBackPeriod);
   const turn = period > 0 ? turnOfPeriod(period, last, now) : turnAfterProof(policy, snapshots, last);
   const doubts = doubtsOf(snapshots);
@@ -155,7 +156,7 @@ export function afterReading({ progress }: Reading, result: ReadBackResult, now:
 
 /** The turn stays due. */
 export function afterFailure(snapshots: readonly Snapshot[], failure: string, now: Millis): ReadBackProgress {
-  const last = progressOf(snapshots) ?? { ...NO_PROGRESS, since: now };
+  const last = lastProgress(snapshots, now);
   return {
     ...last,
     ...{ count: last.count + 1, at: now, failure, failures: (last.failures ?? 0) + 1 },
