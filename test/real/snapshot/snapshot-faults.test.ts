@@ -1,6 +1,6 @@
 /** Faults during snapshots and prunes of a standalone, on a filesystem. The tests build on each other. */
 import { once } from 'node:events';
-import { globSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { globSync, mkdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
@@ -32,7 +32,8 @@ let folder: string;
 
 const applyStorage = (fields = {}): Promise<unknown> =>
   stack.apply(documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: root, ...fields }));
-const inRepository = (directory: string): string[] => readdirSync(path.join(folder, 'restic', directory));
+const inRepository = (directory: string): string[] =>
+  globSync('*', { cwd: path.join(folder, 'restic', directory) });
 const packs = (): string[] => globSync(`${folder}/restic/data/*/*`);
 const intact = (): Promise<void> => checkRepository(stack, { type: 'filesystem', path: folder });
 
