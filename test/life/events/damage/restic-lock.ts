@@ -1,7 +1,7 @@
 /** Leaves an unreadable lock in the repository, which must not stop the next snapshot. */
 
 import { randomBytes } from 'node:crypto';
-import { utimesSync, writeFileSync } from 'node:fs';
+import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { HOUR } from '../../../../src/base/units.ts';
 import { storedFiles } from '../../damage.ts';
 import { type Fault, isOnDisk } from '../../event.ts';
@@ -11,7 +11,8 @@ export default {
   needs: isOnDisk,
   allows: 'none',
   async cause(scenario) {
-    const [locks] = storedFiles(scenario, 'restic/locks');
+    const locks = `${storedFiles(scenario, 'restic')[0]}/locks`;
+    mkdirSync(locks, { recursive: true });
     const [file, longAgo] = [`${locks}/${randomBytes(32).toString('hex')}`, new Date(Date.now() - 2 * HOUR)];
     writeFileSync(file, randomBytes(150));
     utimesSync(file, longAgo, longAgo);
