@@ -75,7 +75,7 @@ test('a script over 60 tenants is one row, whose command rewinds exactly their i
 
   const printed = await stack.run('restore', 'find', 'shop');
   expect(printed.match(/^\S+ +update +t\d.*/gm)).toEqual([
-    expect.stringContaining('t0.invoices and 59 more'),
+    expect.stringMatching(/t0.invoices +1152 +\S+ +and 59 more/),
   ]);
   expect(printed).not.toContain('Not shown');
   expect(await stack.run('restore', 'find', 'shop', '--limit', '1')).toContain('7 rows beyond the limit');

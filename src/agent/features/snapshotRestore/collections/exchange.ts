@@ -47,8 +47,8 @@ interface Entry extends Task {
   step: Step;
   undo: Step | undefined;
   undoCopy?: UndoCopy | undefined;
-  /** The collection that the rename drops; null if there is none, and undefined if `swap` has to take the name. */
-  target?: Listed | null | undefined;
+  /** The UUID of the collection that the rename drops; null if there is none, and undefined if `swap` has to take the name. */
+  target?: string | null | undefined;
   isRenamed: boolean;
 }
 
@@ -63,7 +63,7 @@ function copyingOf({ copying }: Task): NonNullable<Task['copying']> {
 export class Exchange {
   readonly #client: MongoClient;
   readonly #journal: Journal;
-  /** The tasks that have a copy. */
+  /** The unfinished tasks that have a copy. */
   readonly #entries: readonly Entry[];
   /** By the names of the live collection and of both copies. */
   readonly #byNamespace: ReadonlyMap<string, Entry>;
@@ -80,7 +80,7 @@ export class Exchange {
     this.#journal = this.#first.journal;
     this.#client = this.#first.db.client;
     this.#entries = tasks
-      .filter(({ step }) => step.copy !== '')
+      .filter(({ step }) => step.copy !== '' && !step.isRenamed)
       .map((task) => ({ ...task, undo: undefined, isRenamed: false }));
     this.#byNamespace = new Map(
       this.#entries.flatMap((entry) =>
@@ -97,24 +97,22 @@ export class Exchange {
   /** A refusal before the first rename is thrown. Later ones become the `obstacle` of their steps. */
   async run(): Promise<void> {
     await this.#load();
+    const renamed = (): readonly Entry[] => this.#entries.filter(({ isRenamed }) => isRenamed);
     await this.#orStop(this.#entries, async () => {
       await this.#prepareDue();
       if (!this.#hasBegun) await this.#awaitTransactions();
       await this.#settle();
       for (const entry of this.#entries) await this.#orStop([entry], () => this.#rename(entry));
       if (!this.#hasBegun) await this.#markStart();
+      for (const entry of renamed())
+        await this.#orStop([entry], () => setExpiry(entry, entry.name, entry.step.definition));
       await this.#readChanges();
-      for (const entry of this.#entries) {
-        if (entry.isRenamed)
-          await this.#orStop([entry], () => setExpiry(entry, entry.name, entry.step.definition));
-        if (entry.isRenamed && entry.undoCopy)
-          await recordChecksum(entry, entry.undo!, entry.undoCopy.checksum);
+      for (const entry of renamed()) {
+        if (entry.undoCopy) await recordChecksum(entry, entry.undo!, entry.undoCopy.checksum);
+        await passTtlsOn(this.#client, entry.step);
+        await this.#update(entry, { isRenamed: true });
       }
     });
-    for (const entry of this.#entries.filter(({ isRenamed }) => isRenamed)) {
-      await passTtlsOn(this.#client, entry.step);
-      await this.#update(entry, { isRenamed: true });
-    }
     await this.#journal.record({ isExchanged: true });
   }
 
@@ -127,7 +125,9 @@ export class Exchange {
       if (undo?.isBehind && (await find(entry.db, undo.copy))?.uuid === undo.uuid)
         entry.undoCopy = new UndoCopy(entry.db, undo);
       entry.isRenamed = swapFrom !== undefined && (await hasName(entry));
-      this.#due.add(entry);
+      // A cancelled job gets little time for each call, so it does not prepare again what the journal shows as ready.
+      if (entry.step.isChecked && entry.undoCopy) entry.target = undo?.original;
+      if (entry.copying || entry.target === undefined) this.#due.add(entry);
     }
     // A sharded cluster may still be running the rename of an earlier member.
     this.#hasBegun = swapFrom !== undefined;
@@ -193,8 +193,8 @@ export class Exchange {
       entry.isRenamed = true;
       return;
     }
-    entry.target = live === null || live.kind === 'collection' ? live : undefined;
-    if (entry.target) entry.undo = await this.#describe(entry, entry.target);
+    entry.target = live && (live.kind === 'collection' ? live.uuid : undefined);
+    if (live && entry.target) entry.undo = await this.#describe(entry, live);
     else {
       if (entry.undo?.copy) await drop(db, entry.undo.copy);
       entry.undoCopy = undefined;
@@ -360,7 +360,7 @@ export class Exchange {
     if (zones.length > 0 && hasSameKey(step.definition, undo!.definition))
       await setZones(db, step.copy, zones);
     if (zones.length > 0) await setZones(db, name, []);
-    const command = { ...renameCommand(entry), ...(target && { dropTarget: new UUID(target.uuid) }) };
+    const command = { ...renameCommand(entry), ...(target && { dropTarget: new UUID(target) }) };
     const keepZones = async (): Promise<false> => {
       if (zones.length > 0) await setZones(db, name, zones);
       return false;
