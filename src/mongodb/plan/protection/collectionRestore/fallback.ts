@@ -21,14 +21,17 @@ export function withJobSource({ state, all }: PlannerInput, request: CollectionR
   return withChosenSource(request, { ...active.source, failed: active.damaged ?? [], isKept });
 }
 
-/** Takes a job that has found damage from its member, to run it on another storage. Null if no storage is left. */
+/** Takes a job that has found damage, or has given up on a download, from its member, to run it on another storage. Null if no storage is left. */
 export function withNextStorage(
   { observed }: PlannerInput,
   active: ActiveCollectionRestore,
   report: RecoveryReport | undefined,
+  hasGivenUp: boolean,
 ): ActiveCollectionRestore | null {
   const { backup, storage } = active.source ?? {};
-  if (!backup || !storage || !report || !hasFoundDamage(report)) return null;
+  const isUnreadable =
+    hasGivenUp && report?.fault === 'transient' && ['files', 'oplog'].includes(report.stage);
+  if (!backup || !storage || !report || !(isUnreadable || hasFoundDamage(report))) return null;
   const damaged = [
     ...(active.damaged ?? []),
     { backup, storage, message: report.message, cause: report.cause },

@@ -410,6 +410,21 @@ test('a job that finds damage is removed and runs on the other storage, and fail
   });
 });
 
+test('a job whose downloads keep being refused runs on the other storage', () => {
+  const f = new Fixture(twoStorages());
+  f.next();
+  f.report(1, { fault: 'transient', stage: 'files', message: 'Access Denied' });
+  for (let minutes = 0; minutes < 20 && f.status.storage === 'main'; minutes++) {
+    f.now += MINUTE;
+    f.next();
+  }
+  expect(f.status).toMatchObject({
+    state: 'Running',
+    storage: 'offsite',
+    skipped: [{ storage: 'main', message: 'Access Denied' }],
+  });
+});
+
 test('a failure that is not damage is not repeated on the other storage', () => {
   const f = new Fixture(twoStorages());
   f.next();

@@ -144,7 +144,7 @@ function follow(
     return job.overdue ? reassign(input, request, active) : { ...active, waitingSince: job.since };
   const report = reportOf(view, active.uid);
   const withFallbacks = (reason: string): string => [reason, ...fallbackNotes(report)].join('; ');
-  const turned = withNextStorage(input, running, report);
+  const turned = withNextStorage(input, running, report, job.kind === 'failed');
   if (turned !== null) return turned;
   if (job.kind === 'failed' && job.fault !== 'member')
     return {
