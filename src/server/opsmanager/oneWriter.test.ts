@@ -141,7 +141,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
     sendMcpMessage endMcpSession sendMcpMessageReadWrite endMcpSessionReadWrite`,
   'nowhere: they change nothing that a resource describes': `
     createToken revokeToken signIn signOut createSignInLink createJoinToken createApiKey revokeApiKey registerPodAgent
-    rotateCertificateAuthority createBackupStorage recoverDatabase
+    rotateCertificateAuthority createBackupStorage approveStorage recoverDatabase
     createRehearsal replaceRehearsal patchRehearsal deleteRehearsal cancelRehearsal
     setNotificationDestination deleteNotificationDestination testNotificationDestination
     acknowledgeIncident setSilence deleteSilence setStateSchedule deleteStateSchedule
