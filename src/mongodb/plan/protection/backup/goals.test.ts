@@ -3,7 +3,7 @@ import { Archived } from '../../../../../test/support/plan/archived.ts';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { DAY, SECOND } from '../../../../base/units.ts';
 import { GOAL_STEP } from '../../core/stepNames.ts';
-import { goalSteps } from './goals.ts';
+import { disturbsJob, goalSteps } from './goals.ts';
 import { withBackup } from './state.ts';
 
 /** The distinct hashes of the goals that the members have been sent. */
@@ -34,4 +34,16 @@ test('rotated keys reach the archives while a snapshot to another storage runs',
   expect(db.state.backup?.job?.task).toMatchObject({ name: 'long' });
   db.storage = { ...db.storage, revision: 'rotated' };
   expect(db.steps().filter(({ kind }) => kind === GOAL_STEP)).toHaveLength(3);
+});
+
+test('during a logical backup, rotated keys reach the archives, but a goal that restarts PBM waits', () => {
+  const db = new Archived();
+  db.add('long', 'Waiting', { type: 'logical' });
+  for (let pass = 0; pass < 4; pass++) db.perform();
+  expect(db.state.backup?.job).not.toBeNull();
+  db.storage = { ...db.storage, revision: 'rotated' };
+  const goals = db.steps().filter((step) => step.kind === GOAL_STEP);
+  expect(goals.map(({ pbm }) => pbm)).toEqual([true, true, true]);
+  const input = { ...db.scene(), state: withBackup(db.state, { caPem: 'another' }) };
+  expect(goals.map((goal) => disturbsJob(input, goal))).toEqual([true, true, true]);
 });

@@ -88,6 +88,35 @@ export function goalSteps(input: PlannerInput): readonly GoalStep[] {
   });
 }
 
+const pbmHashOf = (input: PlannerInput, view: MemberView): number =>
+  goalHash(input, view, { run: true, pbm: true });
+
+/** Notes PBM's part of each current goal, also of one that an earlier release has sent. */
+export function trackGoals(input: PlannerInput): State {
+  const { goals } = backupState(input.state);
+  const noted = input.all.flatMap((view) => {
+    const sent = goals[view.member.name];
+    if (sent === undefined || sent.withoutPbm || sent.pbmHash !== undefined) return [];
+    const goal = goalOf(input, view);
+    if (!goal.pbm || !goal.archive || sent.hash !== goalHash(input, view, goal)) return [];
+    return [[view.member.name, { ...sent, pbmHash: pbmHashOf(input, view) }] as const];
+  });
+  return noted.length === 0
+    ? input.state
+    : withBackup(input.state, { goals: { ...goals, ...Object.fromEntries(noted) } });
+}
+
+/** A goal can stop the jobs or restart PBM. One that only changes the archives disturbs no job, and may bring new keys. */
+export function disturbsJob(input: PlannerInput, { member, run, pbm }: GoalStep): boolean {
+  const { job, goals } = backupState(input.state);
+  if (job === null) return false;
+  if (!run) return true;
+  if (!pbm) return job.task.kind !== 'backup' || job.task.snapshot === undefined;
+  return !input.all.some(
+    (view) => view.member.name === member && goals[member]?.pbmHash === pbmHashOf(input, view),
+  );
+}
+
 const goalText = (goal: GoalStep | undefined): string =>
   !goal?.pbm || goal.archive
     ? `${goal?.archive ? 'start' : 'stop'} archiving the oplog`

@@ -27,7 +27,7 @@ import { creationSteps } from './catalog/schedules.ts';
 import { storageSearchSteps } from './catalog/uncatalogued.ts';
 import { destinationNames, destinationsOf } from './destinations.ts';
 import { fileLayoutOf } from './fileLayout.ts';
-import { goalSteps } from './goals.ts';
+import { disturbsJob, goalSteps } from './goals.ts';
 import { reportOf, taskTarget } from './jobs.ts';
 import { oplogHosts } from './methods.ts';
 import { methodSteps, nextTasks } from './methodTables.ts';
@@ -112,14 +112,9 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
   // Its result can change the directory.
   const search = job === null ? due(searchSteps(input)) : [];
   if (search.length > 0) return search;
-  // A goal can restart or stop PBM, which runs jobs. One that only changes the archives disturbs no snapshot, and may bring new keys.
-  const isSnapshotJob = job?.task.kind === 'backup' && job.task.snapshot !== undefined;
-  const goals = due(
-    goalSteps(input).filter(({ run, pbm }) => job === null || (isSnapshotJob && run && !pbm)),
-  );
+  const goals = due(goalSteps(input).filter((step) => !disturbsJob(input, step)));
   return due([
     ...following,
-
     ...goals,
     ...methodSteps(input),
     ...(job === null && goals.length === 0 ? nextJob(input, busy) : []),

@@ -300,6 +300,8 @@ export interface ArchiveState {
 interface SentGoal {
   readonly version: number;
   readonly hash: number;
+  /** Of a goal with PBM and archives: the hash without the archives. */
+  readonly pbmHash?: number;
   /** The member has never been told to run PBM. */
   readonly withoutPbm?: true;
 }

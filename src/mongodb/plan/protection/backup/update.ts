@@ -21,6 +21,7 @@ import {
 import { leaveMixedDirectory } from './catalog/histories.ts';
 import { updateBase, updateSchedules } from './catalog/schedules.ts';
 import { baseRecordsOf, copiesOf, withBaseRecords } from './destinations.ts';
+import { trackGoals } from './goals.ts';
 import { followJob } from './jobs.ts';
 import { methodFor } from './methods.ts';
 import { METHOD_UPDATES } from './methodTables.ts';
@@ -40,6 +41,7 @@ const UPDATES = [
   forgetOld,
   forgetFutureTimes,
   followJob,
+  trackGoals,
   leaveMixedDirectory,
   updateGoalInputs,
   endQueued,
