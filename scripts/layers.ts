@@ -119,6 +119,7 @@ export const MODULES: readonly Module[] = [
       'maintenance/service',
       'mongodb/effects',
       'net',
+      'system',
       'driver',
       'collections',
       'backup',

@@ -7,7 +7,6 @@ import { type AddressInfo, connect } from 'node:net';
 import { join } from 'node:path';
 import tls from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { runStorageCommand } from '../src/backup/stored/run.ts';
 import { secret } from '../src/base/secret.ts';
 import { mongodbInstaller } from '../src/install/mongodb.ts';
 import { communitySource } from '../src/install/vendor.ts';
@@ -18,6 +17,7 @@ import { systemClock } from '../src/system/clock.ts';
 import { scratch } from './support/agent/scratch.ts';
 import { checksumLine, releaseArchive } from './support/agent/site.ts';
 import { makeTestCa } from './support/channel/pki.ts';
+import { runStorageCommand } from './support/storageCommands.ts';
 
 async function listen(server: http.Server) {
   await once(server.listen(0, '127.0.0.1'), 'listening');

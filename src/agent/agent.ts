@@ -1,12 +1,13 @@
 /** The agent of one host: all its members, its operations, and the channel to the control planes. */
 
 import { delimiter } from 'node:path';
-import { finishStorageChecks } from '../backup/stored/check.ts';
-import { runStorageCommand } from '../backup/stored/run.ts';
+import { StorageCommands } from '../backup/stored/run.ts';
+import { succeeds } from '../base/attempt.ts';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { Secret } from '../base/secret.ts';
+import { type Millis, SECOND } from '../base/units.ts';
 import {
   type AgentConnection,
   type AgentHandlers,
@@ -21,10 +22,12 @@ import { obtainRestic, type ResticBuild } from '../install/restic.ts';
 import { UNKNOWN_ICU } from '../model/mongodb/collation.ts';
 import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
 import { FEATURES, type Feature } from '../protocol/features.ts';
-import { systemClock } from '../system/clock.ts';
+import { bounded, systemClock } from '../system/clock.ts';
 import { takeLock } from '../system/lock.ts';
 import { keepReserve } from '../system/reserve.ts';
 import { Starvation } from '../system/starvation.ts';
+import { takeOverTemporaryDirectories } from '../system/temporaryDirectory.ts';
+import { WorkGroup } from '../system/work.ts';
 import { containerMemory, type SizedMember } from './core/config/containerMemory.ts';
 import { Preflights } from './core/config/preflight.ts';
 import { Tunnels } from './core/database/tunnels.ts';
@@ -50,6 +53,7 @@ import { openJournal } from './features/hostOperations/operationJournal.ts';
 import { Operations } from './features/hostOperations/operations.ts';
 import { Routes } from './features/routes/routes.ts';
 import type { PublicSettings } from './features/routes/settings.ts';
+import { HostLoad } from './jobs/hostLoad.ts';
 import { Member } from './member/member.ts';
 import { answerMonitor } from './member/monitorQueries.ts';
 
@@ -86,13 +90,27 @@ export interface AgentOptions {
   readonly clock?: Clock;
 }
 
+/** Why an agent shuts down, which decides what becomes of its members. */
+export type StopReason =
+  /** Only the agent stops. The members keep running, and the next agent adopts them. */
+  | 'agent'
+  /** The machine shuts down. The agent stops the members if one has an archive, and otherwise leaves that to the service manager. */
+  | 'machine'
+  /** The pod or container ends, and the members with it. */
+  | 'container'
+  /** The installation is removed, so the members stop without waiting for those on other hosts. */
+  | 'removal';
+
+/** Covers the stepdown and the last upload. The service manager waits for a member that takes longer to shut down. */
+export const MACHINE_STOP_LIMIT: Millis = 90 * SECOND;
+
 export interface RunningAgent {
   /** Addresses of the control planes connected now. */
   connected(): readonly string[];
   /** Looks for new executables now instead of at the next interval. */
   rescan(): Promise<void>;
-  /** Lets go of everything; members run on (fail-static). `stopMembers` ends them first, as if the control plane had ordered it. */
-  close(options?: { readonly stopMembers?: boolean }): Promise<void>;
+  /** The shutdown of every daemon that has an agent. The default reason is `agent`. */
+  close(reason?: StopReason): Promise<void>;
 }
 
 /** An agent whose caller obtains its certificate. */
@@ -101,8 +119,6 @@ export interface LocalAgent extends RunningAgent {
   connect(membership: Membership): Promise<void>;
   /** By member name. */
   members(): ReadonlyMap<string, MemberFacts>;
-  /** For a restart of the container: their replica sets keep running. */
-  stopMembers(): Promise<void>;
 }
 
 /** Starts or adopts the cached members without connecting. */
@@ -143,8 +159,12 @@ class Agent implements LocalAgent {
   readonly #routes: Routes;
   readonly #members = new Map<string, Member>();
   readonly #tunnels = new Tunnels((serviceId) => this.#member(serviceId).configIfRunning);
-  readonly #abort = new AbortController();
+  /** Owns all background work, also that of the members. */
+  readonly #work: WorkGroup;
+  readonly #load = new HostLoad();
+  readonly #storage: StorageCommands;
   readonly #starvation = new Starvation();
+  #isStopping = false;
   #host: HostFacts | null = null;
   #membership: Membership | null = null;
   #connection: AgentConnection | null = null;
@@ -159,6 +179,10 @@ class Agent implements LocalAgent {
     this.#layout = openLayout(options.dataDir);
     keepReserve(this.#layout.root);
     this.#release = takeLock(this.#layout.lock);
+    takeOverTemporaryDirectories(this.#layout.root);
+    this.#work = new WorkGroup(this.#log);
+    const tools = { restic: () => this.#restic(), scratch: this.#layout.trash };
+    this.#storage = new StorageCommands(this.#work, tools, this.#layout.storageTests);
     this.#inventory = new Inventory(this.#layout, options.name);
     this.#executables = openExecutables(options.binDir ?? null, undefined, options.installer?.directories);
     if (options.backupInstallers?.rclone) useRclone(options.backupInstallers.rclone, this.#searchPath);
@@ -171,6 +195,7 @@ class Agent implements LocalAgent {
       log: this.#log,
     });
     this.#operations = new Operations({
+      work: this.#work,
       routes: this.#routes,
       fixedIds: options.container,
       host: options.name,
@@ -197,11 +222,11 @@ class Agent implements LocalAgent {
   }
 
   async open(): Promise<void> {
-    this.#abort.signal.addEventListener('abort', this.#starvation.watch());
+    this.#work.signal.addEventListener('abort', this.#starvation.watch());
     for (const { id } of this.#inventory.services()) this.#openMember(id);
     await this.#routes.refresh();
     this.#operations.resume();
-    void this.#inventory.emptyTrash().catch((failure) => this.#log.warn('trash', { error: String(failure) }));
+    this.#work.start('emptying the trash', () => this.#inventory.emptyTrash());
     await this.#readHost();
     this.#probe();
     this.#tick();
@@ -212,7 +237,7 @@ class Agent implements LocalAgent {
     this.#membership = membership;
     await this.#readHost();
     await this.#firstLooks();
-    if (!this.#abort.signal.aborted) this.#connect(membership);
+    if (!this.#work.signal.aborted) this.#connect(membership);
   }
 
   #disconnect(): void {
@@ -220,7 +245,7 @@ class Agent implements LocalAgent {
     this.#connection?.close();
   }
 
-  /** What is told first is whole: that nobody was asked yet is no news of databases that ran all the while. */
+  /** Waits for the members' first observations, so that the first report does not show running databases as unknown. */
   async #firstLooks(): Promise<void> {
     const looks = Promise.all([...this.#members.values()].map((member) => member.looked()));
     let cancel = (): void => {};
@@ -233,7 +258,7 @@ class Agent implements LocalAgent {
 
   join(): Promise<Membership> {
     const { name, urls, joinToken = null, caFingerprint = null } = this.#options;
-    const { signal } = this.#abort;
+    const { signal } = this.#work;
     const [clock, log, path] = [this.#clock, this.#log, this.#layout.identity];
     return loadOrJoin({
       path,
@@ -288,6 +313,7 @@ class Agent implements LocalAgent {
 
   #handlers(): AgentHandlers {
     const preflights = new Preflights({
+      work: this.#work,
       executables: this.#executables,
       install: async (inputs, progress) => {
         const own = this.#inventory.services().find(({ owner }) => owner.clusterUid === inputs.clusterUid);
@@ -301,11 +327,7 @@ class Agent implements LocalAgent {
     const external = new ExternalSets(this.#clock);
     this.#cancels.push(() => external.close());
     return {
-      storage: (command, timeoutMillis, signal) =>
-        runStorageCommand(command, timeoutMillis, signal, {
-          restic: () => this.#restic(),
-          scratch: this.#layout.trash,
-        }),
+      storage: (command, timeoutMillis, signal) => this.#storage.run(command, timeoutMillis, signal),
       inspectExternal: (request) => external.inspect(request),
       runExternal: (request, timeoutMillis, signal) => external.run(request, timeoutMillis, signal),
       preflight: (inputs) => preflights.ask(inputs),
@@ -336,14 +358,6 @@ class Agent implements LocalAgent {
     );
   }
 
-  async stopMembers(): Promise<void> {
-    await Promise.all(
-      [...this.#members.values()].map((member) =>
-        member.process.redirectSecondaries().then(() => member.stop({ uncoordinated: true })),
-      ),
-    );
-  }
-
   #member(serviceId: string): Member {
     const member = this.#members.get(serviceId);
     if (member) return member;
@@ -353,6 +367,8 @@ class Agent implements LocalAgent {
   #openMember(serviceId: string): Member {
     const icu = (): number => this.#inventory.service(serviceId)?.icu ?? UNKNOWN_ICU;
     const member = new Member({
+      work: this.#work.subgroup(),
+      load: this.#load,
       serviceId,
       paths: this.#layout.service(serviceId),
       inventory: this.#inventory,
@@ -392,12 +408,14 @@ class Agent implements LocalAgent {
   #serviceChanged(serviceId: string): void {
     const known = this.#members.get(serviceId);
     if (known) known.reload(true);
-    else this.#openMember(serviceId);
+    else if (!this.#isStopping) this.#openMember(serviceId);
     this.#connection?.memberChanged(serviceId);
   }
 
   async #stopService(serviceId: string): Promise<void> {
     await this.#members.get(serviceId)?.stop();
+    // The agent's own shutdown ends that wait while the process still runs.
+    this.#work.signal.throwIfAborted();
     await this.#routes.serviceStopped(serviceId);
     this.#members.delete(serviceId);
     this.#connection?.memberChanged(serviceId);
@@ -455,7 +473,7 @@ class Agent implements LocalAgent {
   #probe(): void {
     this.#options.installer
       ?.probe()
-      .then(() => (this.#abort.signal.aborted ? undefined : this.#readHost()))
+      .then(() => (this.#work.signal.aborted ? undefined : this.#readHost()))
       .catch((failure) => this.#log.warn('failed to collect host information', { error: String(failure) }));
   }
 
@@ -542,18 +560,31 @@ class Agent implements LocalAgent {
     return this.#connection?.connected() ?? [];
   }
 
-  async close(options: { readonly stopMembers?: boolean } = {}): Promise<void> {
-    this.#abort.abort();
+  /** The channel stays open while the members stop, to report their shutdown. */
+  async close(reason: StopReason = 'agent'): Promise<void> {
+    const { installer, backupInstallers = {} } = this.#options;
+    this.#isStopping = true;
+    await this.#stopMembers(reason);
     this.#cancelTick();
     this.#disconnect();
     this.#tunnels.close();
-    await this.#options.installer?.close();
-    for (const installer of Object.values(this.#options.backupInstallers ?? {})) await installer.close();
-    const members = [...this.#members.values()];
-    if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
-    await Promise.all(members.map((member) => member.close()));
-    await this.#routes.close(options.stopMembers === true);
-    await finishStorageChecks();
+    await Promise.all([
+      this.#work.stop(),
+      ...[...this.#members.values()].map((member) => member.close()),
+      ...[installer, ...Object.values<Installer>(backupInstallers)].map((each) => each?.close()),
+    ]);
+    await this.#routes.close(reason === 'container' || reason === 'removal');
     this.#release();
+  }
+
+  async #stopMembers(reason: StopReason): Promise<void> {
+    const members = [...this.#members.values()];
+    const hasArchive = members.some(({ features }) => features.backups.facts.backup?.archive !== undefined);
+    if (reason === 'agent' || (reason === 'machine' && !hasArchive)) return;
+    // The routers stop too, because they would let more writes in.
+    const stopped = Promise.allSettled(
+      members.map((member) => member.stop({ uncoordinated: reason !== 'removal' })),
+    );
+    await (reason === 'machine' ? succeeds(bounded(this.#clock, stopped, MACHINE_STOP_LIMIT)) : stopped);
   }
 }

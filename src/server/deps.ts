@@ -7,6 +7,7 @@ import type { Informer } from '../engine/informer.ts';
 import type { Store } from '../engine/store.ts';
 import type { MaintenanceService } from '../maintenance/service/index.ts';
 import type { MongoDBProvider } from '../mongodb/effects/mongodb.ts';
+import type { LocalAccess } from '../mongodb/effects/protection/backup/storage/storages.ts';
 import type { Identity } from '../security/grants.ts';
 import type { MasterKey } from '../security/seal.ts';
 import type { Tokens } from '../security/tokens.ts';
@@ -38,6 +39,7 @@ export interface ApiDeps {
   readonly masterKey: MasterKey;
   readonly informer: Pick<Informer, 'get' | 'all' | 'onChange'>;
   readonly agents: Agents;
+  readonly localAccess?: LocalAccess;
   readonly releases?: Pick<Releases, 'known' | 'failure'>;
   readonly clock: Clock;
   readonly log: Log;

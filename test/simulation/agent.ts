@@ -24,6 +24,7 @@ import type { ExternalCommand } from '../../src/protocol/external.ts';
 import type { DatabaseFacts, MemberFacts, OperationFacts, ServiceFacts } from '../../src/protocol/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
 import { OBSERVE_TIMEOUT } from '../../src/system/clock.ts';
+import { WorkGroup } from '../../src/system/work.ts';
 import { quiet as log } from '../support/channel/facts.ts';
 import { runExternal } from './adoption/inspection.ts';
 import type { AgentHooks } from './agentHooks.ts';
@@ -112,6 +113,7 @@ export class Agent {
       },
     });
     this.#operations = new Operations({
+      work: new WorkGroup(log),
       ...simulatedHost(machine, (volumeId) => this.#deleting(volumeId)),
       clock: this.#clock,
       log,

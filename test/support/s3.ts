@@ -8,7 +8,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { s3Client, s3Files } from '../../src/backup/storage/s3.ts';
-import { runStorageCommand } from '../../src/backup/stored/run.ts';
 import { secret } from '../../src/base/secret.ts';
 import { condaSource } from '../../src/install/conda.ts';
 import { Installer } from '../../src/install/installer.ts';
@@ -17,6 +16,7 @@ import type { StorageTarget } from '../../src/protocol/storage.ts';
 import { readTail } from '../../src/system/files.ts';
 import { makeTestCa } from './channel/pki.ts';
 import { freePort } from './engine/freePort.ts';
+import { runStorageCommand } from './storageCommands.ts';
 
 type S3Storage = Extract<StorageTarget, { type: 's3' }>;
 

@@ -28,6 +28,8 @@ export interface Layout {
   readonly services: string;
   readonly volumes: string;
   readonly trash: string;
+  /** The names of the test files that may be on storages. */
+  readonly storageTests: string;
   /** Files that may hold the only copy of a write. It exists once there are some. */
   readonly preserved: string;
   service(id: string): ServicePaths;
@@ -66,6 +68,7 @@ export function layoutOf(dataDir: string): Layout {
     services: at('services'),
     volumes: at('volumes'),
     trash: at('trash'),
+    storageTests: at('storage-tests.json'),
     preserved: at('preserved'),
     service: (id) => servicePaths(at('services', id)),
     volume: (id) => ({

@@ -2,6 +2,8 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
+import { quiet } from '../../../test/support/channel/facts.ts';
+import { WorkGroup } from '../../system/work.ts';
 import { BackupQueue } from '../features/backup/queue/queue.ts';
 import { JobRunner, type RetryRules } from './runner.ts';
 import { jobStore } from './store.ts';
@@ -23,7 +25,7 @@ function startAgent(rules: Partial<RetryRules<Entry>> = {}) {
     parse: (stored) => stored,
     serialize: (entry) => entry,
   });
-  const runner = new JobRunner(store, {
+  const runner = new JobRunner(new WorkGroup(quiet), store, {
     isFinished: ({ state }) => state !== 'running',
     afterRestart: 'resume',
     repeats: ({ state }) => state === 'failed',
@@ -70,7 +72,12 @@ test("the backup queue continues in a released agent's file, and refuses a damag
   const request = { id: 'a', state: 'succeeded', startedAt: 1, message: '' };
   writeFileSync(join(directory, name), JSON.stringify({ sequence: 1, kind: 'restore', job: null, request }));
   const open = (): BackupQueue =>
-    new BackupQueue({ directory, execute: () => Promise.reject(), changed: () => {} });
+    new BackupQueue({
+      work: new WorkGroup(quiet),
+      directory,
+      execute: () => Promise.reject(),
+      changed: () => {},
+    });
   open().cancel('a');
   expect([open().requests, readdirSync(directory)]).toEqual([[request], [name]]);
   writeFileSync(join(directory, name), '{');

@@ -1,4 +1,6 @@
 /** Runs jobs in the background and records their results. Host operations, backups and recoveries differ in their retry rules. */
+
+import type { WorkGroup } from '../../system/work.ts';
 import type { JobStore } from './store.ts';
 
 export interface RetryRules<Entry> {
@@ -14,11 +16,13 @@ export interface RetryRules<Entry> {
 export type JobRecords<Entry> = Pick<JobStore<Entry>, 'entries' | 'save'>;
 
 export class JobRunner<Entry> {
+  readonly #work: WorkGroup;
   readonly #store: JobRecords<Entry>;
   readonly #rules: RetryRules<Entry>;
   readonly #runs = new Map<string, { readonly abort: AbortController; readonly ended: Promise<void> }>();
 
-  constructor(store: JobRecords<Entry>, rules: RetryRules<Entry>) {
+  constructor(work: WorkGroup, store: JobRecords<Entry>, rules: RetryRules<Entry>) {
+    this.#work = work;
     this.#store = store;
     this.#rules = rules;
   }
@@ -45,13 +49,15 @@ export class JobRunner<Entry> {
     return known === undefined || this.#rules.repeats(known);
   }
 
-  /** Runs a job that is in the store. `work` returns its final entry, or null if there is nothing to record. */
+  /** Runs a job that is in the store. `work` returns its final entry, or null if there is nothing to record. Rejects during a shutdown. */
   run(id: string, work: (abort: AbortController) => Promise<Entry | null>): Promise<void> {
     const abort = new AbortController();
     // A job can be forgotten, and even be started again, before its aborted work has ended.
     const isLatest = (): boolean => this.#runs.get(id)?.abort === abort;
-    const ended = work(abort)
-      .then((result) => {
+    const ended = this.#work
+      .run(`job ${id}`, async (stopped) => {
+        stopped.addEventListener('abort', () => abort.abort(stopped.reason));
+        const result = await work(abort);
         if (result !== null && isLatest() && this.#store.entries.has(id)) this.#record(id, result);
       })
       .finally(() => isLatest() && this.#runs.delete(id));

@@ -15,14 +15,8 @@ interface Watched {
   readonly abort: AbortController;
 }
 
-const watched = new Set<Watched>();
-
-/** Counts the recovery jobs of all members of this agent. */
-export const runningJobs = (): number => watched.size;
-
 /** Returns the function that stops watching. */
 export function watchJob(job: Watched): () => void {
-  watched.add(job);
   let reported = job.report();
   const reserve =
     reported.kind === 'proof' ? PROOF_RESERVE : { memory: MEMORY_RESERVE, space: SPACE_RESERVE };
@@ -41,7 +35,6 @@ export function watchJob(job: Watched): () => void {
     reserve.memory,
   );
   return () => {
-    watched.delete(job);
     clearInterval(interval);
     stopMemoryWatch();
   };

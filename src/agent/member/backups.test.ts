@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
 import { goalConfig, quiet } from '../../../test/support/channel/facts.ts';
+import { WorkGroup } from '../../system/work.ts';
 import { MemberBackups } from './backups.ts';
 
 /** A goal as release 0.4.0 stored it. */
@@ -19,7 +20,10 @@ function directoryWith(goal: object): string {
 function open(directory: string, hasConfig = () => true): MemberBackups {
   const config = goalConfig('canary');
   const unused = (): never => expect.unreachable();
+  const work = new WorkGroup(quiet);
   const backups = new MemberBackups({
+    work,
+    jobs: work.subgroup(),
     directory,
     config: () => (hasConfig() ? config : null),
     database: () => null,

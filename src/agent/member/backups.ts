@@ -30,7 +30,6 @@ export class MemberBackups {
   #goal: BackupGoal | null = null;
   #session: BackupSession | null = null;
   #reported: BackupFacts | undefined;
-  #closed = false;
   #resetting = false;
 
   constructor(member: BackupMember) {
@@ -71,7 +70,7 @@ export class MemberBackups {
   }
 
   run(command: BackupCommand): CommandOutcome {
-    if (this.#closed) return refuse('ServiceNotFound', 'the member is being removed');
+    if (this.#member.jobs.signal.aborted) return refuse('ServiceNotFound', 'the member is being stopped');
     if (this.#resetting) return refuse(BACKUPS_NOT_ENABLED, 'the member is switching its data directory');
     const queue = this.#session?.queue;
     if (command.kind === 'setBackupGoal') {
@@ -110,7 +109,8 @@ export class MemberBackups {
     for (const method of this.#methods) await method.beforeMongodStops?.(stop);
   }
 
-  async #stopMethods(): Promise<void> {
+  /** The archive continues until `close`, because mongod is still running. */
+  async stop(): Promise<void> {
     await this.#session?.end();
     await Promise.all(this.#methods.map((method) => method.stop?.(this.#session)));
   }
@@ -119,7 +119,7 @@ export class MemberBackups {
   async reset(): Promise<void> {
     this.#resetting = true;
     try {
-      await this.#stopMethods();
+      await this.stop();
       this.#session = null;
       this.#goal = null;
       this.#reported = undefined;
@@ -131,15 +131,8 @@ export class MemberBackups {
     }
   }
 
-  /** The archive continues until `close`, because mongod is still running. */
-  async stop(): Promise<void> {
-    this.#closed = true;
-    await this.#stopMethods();
-  }
-
   /** Resolves when a member that a snapshot had locked is unlocked, or does not answer. */
   async close(): Promise<void> {
-    this.#closed = true;
     void this.#session?.end();
     await Promise.all(this.#methods.map((method) => method.close()));
   }

@@ -112,7 +112,7 @@ export class MemberCommands {
     const config = this.#parts.config();
     if (!config || pid() === null || data.mustSwitch(config))
       return refusedHere('MemberNotRunning', 'the member is not running', 'transient');
-    const context = { config, clients, ownsPort: () => ownsPort(config) };
+    const context = { config, clients, features: this.#parts, ownsPort: () => ownsPort(config) };
     const run = (): Promise<CommandOutcome> => runCommand(context, command, { ...options, clock });
     if (command.kind === 'rotateCertificates') return certificate.rotate(command, config, run);
     const outcome = await run();

@@ -5,12 +5,14 @@ import type { ResticBuild } from '../../install/restic.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { Feature } from '../../protocol/features.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import type { WorkGroup } from '../../system/work.ts';
 import type { SizedMember } from '../core/config/containerMemory.ts';
 import type { ClientPool } from '../core/database/mongo.ts';
 import type { Executables } from '../core/host/executables.ts';
 import type { Inventory, ServiceRecord } from '../core/host/inventory.ts';
 import type { ServicePaths } from '../core/layout.ts';
 import type { BackupMember } from '../features/backup/method.ts';
+import type { HostLoad } from '../jobs/hostLoad.ts';
 
 /** What the agent gives to a member. */
 export interface MemberOptions {
@@ -26,6 +28,9 @@ export interface MemberOptions {
   /** What "all addresses" means on this host; null: all. */
   readonly bindIp: readonly string[] | null;
   readonly sizedMember?: SizedMember | undefined;
+  /** The member's own group. It ends with the agent, or after the process has stopped for good. */
+  readonly work: WorkGroup;
+  readonly load: HostLoad;
   readonly clock: Clock;
   readonly log: Log;
   /** The member's facts may have changed. */
@@ -37,6 +42,8 @@ export interface MemberOptions {
 }
 
 export interface MemberContext extends MemberOptions {
+  /** The subgroup that a shutdown aborts first. */
+  readonly jobs: WorkGroup;
   readonly clients: ClientPool;
   readonly service: () => ServiceRecord | null;
   /** The latest goal config. The process runs with an earlier one until it restarts. */

@@ -31,7 +31,6 @@ import type { MemberContext } from './context.ts';
 export class MemberData {
   facts: DataFacts = { epoch: 0, directory: 0, generation: 0, setAside: [] };
   readonly #context: MemberContext;
-  readonly #closing = new AbortController();
   #askingPeers = false;
 
   constructor(context: MemberContext) {
@@ -78,17 +77,14 @@ export class MemberData {
   async #disableReplacedPasswords(member: MemberGoalConfig, mongod: string, dataPath: string): Promise<void> {
     const users = member.data?.replacedPasswords;
     if (users === undefined) return;
-    const { paths, log } = this.#context;
-    const { signal } = this.#closing;
-    const edit = { member, mongod, dataPath, directory: join(paths.folder, 'passwords'), signal };
-    await editOffline(edit, (client) => disablePasswords(client, users)).catch((error) => {
-      signal.throwIfAborted();
+    const { paths, log, jobs } = this.#context;
+    const edit = { member, mongod, dataPath, directory: join(paths.folder, 'passwords') };
+    const disable = (signal: AbortSignal): Promise<unknown> =>
+      editOffline({ ...edit, signal }, (client) => disablePasswords(client, users));
+    await jobs.run('disabling passwords', disable).catch((error) => {
+      jobs.signal.throwIfAborted();
       log.warn('cannot disable replaced passwords before the start', { error: asBelayError(error).message });
     });
-  }
-
-  close(): void {
-    this.#closing.abort(new Error('the agent was stopped'));
   }
 
   async discard(command: DiscardDataCommand, config: MemberGoalConfig | null): Promise<CommandOutcome> {

@@ -23,7 +23,12 @@ function at(answer: (command: Document) => Promise<Document>) {
   let cleared = 0;
   const clients = { get: () => ({ db: () => ({ command: answer }) }), clear: () => cleared++ };
   const config = { port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
-  const context = { config, clients: clients as unknown as ClientPool, ownsPort: () => true };
+  const context = {
+    config,
+    features: {} as never,
+    clients: clients as unknown as ClientPool,
+    ownsPort: () => true,
+  };
   const run = (command: DatabaseCommand): Promise<CommandOutcome> =>
     runCommand(context, command, { timeoutMillis: 15_000, signal: abort.signal, clock });
   return { run, clock, abort, cleared: () => cleared };

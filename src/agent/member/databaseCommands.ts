@@ -6,7 +6,6 @@ import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.
 import { type CommandContext, tryLogin } from '../core/database/commandContext.ts';
 import { mayHaveHappened, refusal } from '../core/database/mongo.ts';
 import { runBackupDatabaseCommand } from '../features/backup/methods.ts';
-import { checkData } from '../features/commands/checkData.ts';
 import { initiate } from '../features/commands/initiate.ts';
 import { reconfig, resizeOplog, rotateCertificates, setFcv, stepDown } from '../features/commands/members.ts';
 import { reopenReplicaSet } from '../features/commands/reopen.ts';
@@ -22,10 +21,15 @@ import {
 import { addShard, setBalancer } from '../features/commands/sharding.ts';
 import { switchover } from '../features/commands/switchover.ts';
 import { createFirstUser, reconcileUsers } from '../features/commands/users.ts';
-import { checkRestore } from '../features/databaseSettings/check.ts';
 import { restoreClusterSettings, restoreConfigSettings } from '../features/databaseSettings/commands.ts';
 import { awaitMark, markOplog } from '../features/seeding/mark.ts';
 import { changeShard } from '../features/shardRemoval/changeShard.ts';
+import type { MemberFeatures } from './features.ts';
+
+interface Context extends CommandContext {
+  /** They keep the checks that outlast a command. */
+  readonly features: Pick<MemberFeatures, 'dataChecks' | 'restoreChecks'>;
+}
 
 /**
  * The outcome, always: failures of server and driver become `refused` with their class, no answer in time or an
@@ -33,7 +37,7 @@ import { changeShard } from '../features/shardRemoval/changeShard.ts';
  * abort (a newer epoch, S9) what was sent already is still waited for, so that it cannot land behind a newer effect.
  */
 export async function runCommand(
-  context: Omit<CommandContext, 'signal'>,
+  context: Omit<Context, 'signal'>,
   command: DatabaseCommand,
   options: { readonly timeoutMillis: Millis; readonly signal: AbortSignal; readonly clock: Clock },
 ): Promise<CommandOutcome> {
@@ -58,7 +62,7 @@ export async function runCommand(
   }
 }
 
-async function attempt(context: CommandContext, command: DatabaseCommand): Promise<CommandOutcome> {
+async function attempt(context: Context, command: DatabaseCommand): Promise<CommandOutcome> {
   try {
     // Nothing is said to a stranger on the port, who could take it for anything.
     if (!context.ownsPort()) {
@@ -79,7 +83,7 @@ async function attempt(context: CommandContext, command: DatabaseCommand): Promi
 const writes = (command: DatabaseCommand): boolean =>
   command.kind === 'reconcileUsers' || command.kind === 'changeShard';
 
-function dispatch(context: CommandContext, command: DatabaseCommand): Promise<CommandOutcome> {
+function dispatch(context: Context, command: DatabaseCommand): Promise<CommandOutcome> {
   switch (command.kind) {
     case 'initiate':
       return initiate(context, command.config);
@@ -114,7 +118,7 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
     case 'dropIndexes':
       return dropIndexes(context, command);
     case 'checkRestore':
-      return checkRestore(context, command);
+      return context.features.restoreChecks.poll(context, command);
     case 'dropData':
       return dropData(context, command);
     case 'resetUsers':
@@ -128,7 +132,7 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
     case 'switchover':
       return switchover(context, command);
     case 'checkData':
-      return checkData(context, command);
+      return context.features.dataChecks.poll(context, command);
     case 'addShard':
       return addShard(context, command);
     case 'changeShard':

@@ -2,7 +2,9 @@
 
 import { internalLogin, memberEndpoint } from '../core/database/mongo.ts';
 import { BACKUP_DIRECTORY } from '../features/backup/methods.ts';
+import { DataChecks } from '../features/commands/checkData.ts';
 import { MemberCompaction } from '../features/compaction/memberCompaction.ts';
+import { RestoreChecks } from '../features/databaseSettings/check.ts';
 import { MemberMigration } from '../features/migration/memberMigration.ts';
 import { endSamplingOn, removeSamples } from '../features/profiler/members.ts';
 import { MemberExpiry } from '../features/settings/memberExpiry.ts';
@@ -24,6 +26,8 @@ export interface MemberFeatures {
   readonly compaction: MemberCompaction;
   readonly settings: MemberSettings;
   readonly expiry: MemberExpiry;
+  readonly dataChecks: DataChecks;
+  readonly restoreChecks: RestoreChecks;
   readonly drain: ShardDrain;
   readonly certificate: MemberCertificate;
 }
@@ -78,7 +82,9 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
       config: () => (data.mustSwitch(config()) ? null : context.servingConfig()),
     }),
     expiry: new MemberExpiry(context),
-    drain: new ShardDrain(context.clock, () => {
+    dataChecks: new DataChecks(context.jobs),
+    restoreChecks: new RestoreChecks(context.jobs),
+    drain: new ShardDrain(context.jobs, context.clock, () => {
       const current = config();
       return current && context.ownsPort(current) ? current : null;
     }),
@@ -96,6 +102,8 @@ function memberBackups(context: MemberContext, { process, released }: Parts): Me
   const dataPath = (): string => dataPathOf(context);
   return new MemberBackups({
     ...context.backupTools,
+    work: context.work,
+    jobs: context.jobs,
     config,
     database,
     pid,

@@ -22,6 +22,7 @@ import { redactSecrets } from './files.ts';
 import { MemberGoal } from './goal.ts';
 import { MemberMonitoring } from './monitoring.ts';
 import { MemberProcess } from './process.ts';
+import { endWork, type StoppingMember, stopProcess } from './shutdown.ts';
 
 export class Member {
   readonly process: MemberProcess;
@@ -86,6 +87,7 @@ export class Member {
     const ownsPort = ({ port }: MemberGoalConfig): boolean => listenerFor(port, this.pid).kind !== 'other';
     return {
       ...options,
+      jobs: options.work.subgroup(),
       clients: new ClientPool(options.clock),
       service: () => options.inventory.service(options.serviceId),
       config: () => this.#goal.config,
@@ -168,6 +170,8 @@ export class Member {
   /** Resolves after the first observation of the database, or at once if no process runs. */
   async looked(): Promise<void> {
     if (this.pid !== null) await Promise.all([this.process.observer.looked, this.monitoring.limits.looked]);
+    // A report without the compaction of a killed agent would release its lock.
+    await this.features.compaction.looked;
   }
 
   /** Reads the database's status now and checks the connection to each peer. */
@@ -239,8 +243,6 @@ export class Member {
 
   async #beforeMongodStops(): Promise<void> {
     const isConnected = this.process.observer.client !== null;
-    // The repair of an unresponsive member must not wait. A terminating pod does wait, because its volume may be deleted with it.
-    if (!isConnected && !this.#stopsUncoordinated) return;
     if (isConnected) await this.monitoring.diagnostics.beforeShutdown();
     const config = this.process.running;
     // Data that a restore has replaced elsewhere does not continue the archive.
@@ -248,6 +250,7 @@ export class Member {
     await this.features.backups.beforeMongodStops({
       config,
       uncoordinated: this.#stopsUncoordinated,
+      isSilent: !isConnected,
       switchesData: this.#outgoing !== null,
     });
   }
@@ -275,7 +278,7 @@ export class Member {
     }
     if (config && this.#identity.refusal === null) this.#firstElection.observe(config, database);
     void this.#identity.checkGeneration(database);
-    if (client !== null && config?.role !== 'router') void this.features.compaction.inherit(client);
+    if (client !== null && config?.role !== 'router') this.features.compaction.inherit(client);
     integrity.databaseChanged();
     this.#context.changed();
   }
@@ -301,21 +304,21 @@ export class Member {
 
   /** Stops the process permanently. An `uncoordinated` stop was not ordered by the control plane. */
   async stop({ uncoordinated = false } = {}): Promise<void> {
-    const { backups, recoveries } = this.features;
     this.#stopsUncoordinated ||= uncoordinated;
-    await Promise.all([backups.stop(), recoveries.close(), this.process.supervisor.stop()]);
+    if (uncoordinated) await this.process.redirectSecondaries();
+    await stopProcess(this.#stopping);
     await this.close();
   }
 
-  /** Leaves the process running. Resolves when a snapshot no longer has it locked. */
+  /** Leaves the process running. */
   close(): Promise<void> {
-    this.#data.close();
+    const ended = endWork(this.#stopping);
     this.monitoring.close();
-    const unlocked = this.features.backups.close();
-    void this.features.recoveries.close();
-    this.features.migration.stop();
-    this.features.compaction.stop();
     this.process.close();
-    return unlocked;
+    return ended;
+  }
+
+  get #stopping(): StoppingMember {
+    return { ...this.#context, backups: this.features.backups, supervisor: this.process.supervisor };
   }
 }

@@ -120,9 +120,8 @@ export class MemberProcess {
     return holder === null ? null : `port ${port} is in use by ${holder}`;
   }
 
-  /** Leaves the process running. */
+  /** Ends the observation of the process. */
   close(): void {
-    this.supervisor.close();
     this.work.close();
     this.observer.stop();
     this.#context.clients.clear();

@@ -1,8 +1,7 @@
 /** A member's recovery jobs. Only their reports are stored: the control plane sends an interrupted job again. */
 
 import { globSync } from 'node:fs';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Redactor } from '../../base/redact.ts';
 import type { Bytes } from '../../base/units.ts';
@@ -20,6 +19,7 @@ import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { readMemory } from '../../system/memory.ts';
 import { isSmall, memoryBudget } from '../../system/memoryBudget.ts';
 import { whileProgressing } from '../../system/progress.ts';
+import { temporaryDirectory } from '../../system/temporaryDirectory.ts';
 import { done } from '../core/database/commandContext.ts';
 import { refusal } from '../core/database/mongo.ts';
 import { discardDirectory, setAsideDirectory } from '../core/host/dataDirectories.ts';
@@ -52,8 +52,7 @@ import { JobRunner } from '../jobs/runner.ts';
 import { dataPathOf, killOrphans } from '../jobs/scratchMongod.ts';
 import { SpaceShortage } from '../jobs/space.ts';
 import { type JobFormat, type JobStore, jobStore, recoveryKey } from '../jobs/store.ts';
-import { takeTurn } from '../jobs/turns.ts';
-import { runningJobs, untilStalled, watchJob } from '../jobs/watch.ts';
+import { untilStalled, watchJob } from '../jobs/watch.ts';
 import type { MemberContext } from './context.ts';
 import type { MemberData } from './data.ts';
 
@@ -121,12 +120,11 @@ export class Recoveries {
   readonly #store: JobStore<Entry>;
   readonly #runner: JobRunner<Entry>;
   #commands: Promise<unknown> = Promise.resolve();
-  #closed = false;
 
   constructor(options: RecoveryOptions) {
     this.#options = options;
     this.#store = jobStore(options.directory, FORMAT);
-    this.#runner = new JobRunner(this.#store, {
+    this.#runner = new JobRunner(options.jobs, this.#store, {
       isFinished: ({ report }) => report.state !== 'running',
       afterRestart: (entry) => ({
         ...entry,
@@ -186,7 +184,7 @@ export class Recoveries {
 
   run(command: RecoveryCommand): Promise<CommandOutcome> {
     const outcome = this.#commands.then(() => {
-      if (this.#closed) return refusedHere('ServiceNotFound', 'the member is being removed', 'transient');
+      this.#options.jobs.signal.throwIfAborted();
       if (command.kind === 'endSampling') return this.#endSampling();
       return command.kind === 'startRecovery'
         ? this.#start(command.requestId, command.job)
@@ -252,10 +250,11 @@ export class Recoveries {
 
   /** Never rejects. The final report appears after the cleanup, so that a repeated job starts on an empty directory. */
   async #execute(key: string, entry: Entry, job: RecoveryJob, abort: AbortController): Promise<Entry | null> {
-    const { changed, log, config, data } = this.#options;
+    const { changed, log, config, data, jobs, load } = this.#options;
     let directory: string | undefined;
     const ended = new AbortController();
-    if (job.kind === 'proof') await takeTurn(ended.signal, abort.signal);
+    if (job.kind === 'proof') await load.takeTurn(ended.signal, abort.signal);
+    load.runningJobs++;
     const stopWatching = watchJob({
       report: () => entry.report,
       directory: () => (job.kind === 'check' || job.kind === 'replaced' ? undefined : directory),
@@ -265,8 +264,7 @@ export class Recoveries {
     let report: RecoveryReport;
     try {
       const onVolume = this.#workPath(key);
-      directory =
-        job.kind === 'check' ? await mkdtemp(join(tmpdir(), 'belay-check-')).catch(() => onVolume) : onVolume;
+      directory = job.kind === 'check' ? await temporaryDirectory('check').catch(() => onVolume) : onVolume;
       const context = await abortable(this.#context(directory, entry, job, abort.signal), abort.signal);
       const result = await untilStalled(
         context,
@@ -305,10 +303,11 @@ export class Recoveries {
         await endAttempt(liveDatabase(config, job.cluster?.router), entry.copy, { keepCommitted: true });
     }
     stopWatching();
+    load.runningJobs--;
     ended.abort();
     if (directory !== undefined) await remove(directory).catch(() => {});
     entry.report = report;
-    return report.state === 'failed' && !this.#closed ? entry : null;
+    return report.state === 'failed' && !jobs.signal.aborted ? entry : null;
   }
 
   async #context(
@@ -337,7 +336,7 @@ export class Recoveries {
       ...tools,
       version: service.version,
       memory: () => {
-        entry.budget = memoryBudget(runningJobs() * 4 ** (entry.shortages ?? 0));
+        entry.budget = memoryBudget(this.#options.load.runningJobs * 4 ** (entry.shortages ?? 0));
         return entry.budget;
       },
       environment: service.environment,
@@ -428,11 +427,5 @@ export class Recoveries {
         void this.#runner.abort(key, 'the member switched its data directory');
       if (prepared) this.#store.forget(key);
     }
-  }
-
-  /** Waits a limited time until the jobs' processes and files are gone. */
-  async close(): Promise<void> {
-    this.#closed = true;
-    await Promise.all([...this.#store.entries.keys()].map((key) => this.#stop(key, 'the agent was stopped')));
   }
 }

@@ -162,12 +162,11 @@ class PodAgent {
     this.#registerAt = performance.now() + delay;
   }
 
-  /** Stops the members, which first archive their last writes. The channel stays open meanwhile, to report their shutdown. */
+  /** The probes are served until the members have stopped. */
   async close(): Promise<void> {
     this.#stopping = true;
-    await this.#agent.stopMembers();
+    await this.#agent.close('container');
     clearInterval(this.#timer);
-    await this.#agent.close({ stopMembers: true });
     this.#server?.close().closeAllConnections();
   }
 }

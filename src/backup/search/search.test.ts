@@ -1,17 +1,19 @@
 import { type Document, Long, Timestamp } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
+import { quiet } from '../../../test/support/channel/facts.ts';
 import { secret } from '../../base/secret.ts';
 import { SECOND } from '../../base/units.ts';
 import { Outline } from '../../collections/oplog/outline.ts';
 import { RawDocument } from '../../collections/rawDocument.ts';
 import { mostNotable, type SearchResult } from '../../protocol/oplogSearch.ts';
+import { WorkGroup } from '../../system/work.ts';
 import { directoryFiles, type StorageFiles } from '../storage/files.ts';
 import { secondOf } from './bursts.ts';
 import { Detector } from './detector.ts';
 import { Digest } from './digest.ts';
 import { Findings, finding } from './findings.ts';
-import { searchOplog } from './searches.ts';
+import { OplogSearches } from './searches.ts';
 
 const plain: Document = { op: 'd', ns: 'shop.orders', o: { _id: 1 } };
 const retryable = { ...plain, txnNumber: 1 };
@@ -94,8 +96,9 @@ test('a further search reads only new files, survives a broken connection and re
     ...stored,
     stream: (key) => (++reads === 1 ? Promise.reject(new Error('socket hang up')) : stored.stream(key)),
   };
+  const searches = new OplogSearches(new WorkGroup(quiet));
   async function search(since: number, until: number, password = 'right'): Promise<SearchResult> {
-    const result = await searchOplog(
+    const result = await searches.answer(
       {
         kind: 'searchOplog',
         storage: { type: 'filesystem', path: directory.path },

@@ -6,6 +6,7 @@ import { storageLocation } from '../../protocol/storage.ts';
 import type { StorageCommand } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { whileProgressing } from '../../system/progress.ts';
+import type { WorkGroup } from '../../system/work.ts';
 import { type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { Scan } from './scan.ts';
 
@@ -28,68 +29,79 @@ interface Search {
   readonly errors: unknown[];
 }
 
-/** The most recently used is last. */
-const searches = new Set<Search>();
+export class OplogSearches {
+  /** The most recently used is last. */
+  readonly #searches = new Set<Search>();
+  readonly #work: WorkGroup;
 
-function pause(search: Search): void {
-  search.paused = true;
-  search.running?.stop.abort();
-  search.errors.length = 0;
-  search.timer = setTimeout(forget, KEPT_FOR, search).unref();
-  for (const old of [...searches].filter(({ paused }) => paused).slice(0, -MAX_PAUSED)) forget(old);
-}
-
-function forget(search: Search): void {
-  clearTimeout(search.timer);
-  searches.delete(search);
-}
-
-function searchFor(command: Command): Search {
-  const { storage, replicaSets, continuous, snapshots: { password } = {} } = command;
-  // Results go only to those who could read the oplog themselves.
-  const source = hash(
-    'sha256',
-    JSON.stringify([storageLocation(storage), replicaSets, continuous, password?.reveal()]),
-  );
-  const search: Search = [...searches].findLast(
-    (each) => each.source === source && each.scan.serves(command),
-  ) ?? {
-    source,
-    scan: new Scan(command, password),
-    errors: [],
-  };
-  forget(search);
-  searches.add(search);
-  search.paused = false;
-  search.timer = setTimeout(pause, PAUSE_AFTER, search).unref();
-  return search;
-}
-
-function start(search: Search, until: Millis, withFiles: WithFiles): void {
-  const stop = new AbortController();
-  const ended = whileProgressing(
-    { what: 'reading the oplog', limit: STALL_LIMIT, signal: stop.signal },
-    (progress) =>
-      withFiles(progress.signal, (files) =>
-        search.scan.read(withReadProgress(files, progress.advance), until, progress),
-      ),
-  )
-    .catch((error: unknown) => stop.signal.aborted || search.errors.push(error))
-    .then(() => {
-      search.running = undefined;
-    });
-  search.running = { ended, stop };
-}
-
-export async function searchOplog(command: Command, withFiles: WithFiles): Promise<SearchResult> {
-  const search = searchFor(command);
-  if (search.errors.length === 0 && !search.scan.hasRead(command.until)) {
-    const hasRoom = [...searches].filter(({ running }) => running).length < MAX_RUNNING;
-    if (search.running === undefined && hasRoom) start(search, command.until, withFiles);
-    if (search.running) await bounded(systemClock, search.running.ended, ANSWER_WITHIN).catch(() => {});
+  constructor(work: WorkGroup) {
+    this.#work = work;
   }
-  if (search.errors.length > 0) throw search.errors.pop();
-  const result = search.scan.result(command);
-  if (result.done) search.scan.reopen();
-  return result;
+
+  #pause(search: Search): void {
+    search.paused = true;
+    search.running?.stop.abort();
+    search.errors.length = 0;
+    search.timer = setTimeout(() => this.#forget(search), KEPT_FOR).unref();
+    for (const old of [...this.#searches].filter(({ paused }) => paused).slice(0, -MAX_PAUSED))
+      this.#forget(old);
+  }
+
+  #forget(search: Search): void {
+    clearTimeout(search.timer);
+    this.#searches.delete(search);
+  }
+
+  #searchFor(command: Command): Search {
+    const { storage, replicaSets, continuous, snapshots: { password } = {} } = command;
+    // Results go only to those who could read the oplog themselves.
+    const source = hash(
+      'sha256',
+      JSON.stringify([storageLocation(storage), replicaSets, continuous, password?.reveal()]),
+    );
+    const search: Search = [...this.#searches].findLast(
+      (each) => each.source === source && each.scan.serves(command),
+    ) ?? {
+      source,
+      scan: new Scan(command, password),
+      errors: [],
+    };
+    this.#forget(search);
+    this.#searches.add(search);
+    search.paused = false;
+    search.timer = setTimeout(() => this.#pause(search), PAUSE_AFTER).unref();
+    return search;
+  }
+
+  #start(search: Search, until: Millis, withFiles: WithFiles): void {
+    const stop = new AbortController();
+    const read = (signal: AbortSignal): Promise<void> =>
+      whileProgressing(
+        { what: 'reading the oplog', limit: STALL_LIMIT, signal: AbortSignal.any([signal, stop.signal]) },
+        (progress) =>
+          withFiles(progress.signal, (files) =>
+            search.scan.read(withReadProgress(files, progress.advance), until, progress),
+          ),
+      );
+    const ended = this.#work
+      .run('oplog search', read)
+      .catch((error: unknown) => stop.signal.aborted || search.errors.push(error))
+      .then(() => {
+        search.running = undefined;
+      });
+    search.running = { ended, stop };
+  }
+
+  async answer(command: Command, withFiles: WithFiles): Promise<SearchResult> {
+    const search = this.#searchFor(command);
+    if (search.errors.length === 0 && !search.scan.hasRead(command.until)) {
+      const hasRoom = [...this.#searches].filter(({ running }) => running).length < MAX_RUNNING;
+      if (search.running === undefined && hasRoom) this.#start(search, command.until, withFiles);
+      if (search.running) await bounded(systemClock, search.running.ended, ANSWER_WITHIN).catch(() => {});
+    }
+    if (search.errors.length > 0) throw search.errors.pop();
+    const result = search.scan.result(command);
+    if (result.done) search.scan.reopen();
+    return result;
+  }
 }

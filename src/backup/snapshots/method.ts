@@ -12,6 +12,7 @@ import { storageLocation } from '../../protocol/storage.ts';
 import type { StorageCommand } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
+import type { WorkGroup } from '../../system/work.ts';
 import type { Directory, StoredMethod, Verdict } from '../method.ts';
 import { archivedText, sampleArchived } from '../storage/coldStorage.ts';
 import { storageFailure } from '../storage/failure.ts';
@@ -83,65 +84,75 @@ interface Check {
   damage?: { readonly since: Millis; readonly at: Millis } | undefined;
 }
 
-/** By location. */
-const checks = new Map<string, Check>();
+export class RepositoryChecks {
+  readonly #tools: ResticTools;
+  readonly #work: WorkGroup;
+  /** By location. */
+  readonly #checks = new Map<string, Check>();
 
-/** Checks the repository if its files have changed. Damage may have been a wrong read, so it is checked again at growing intervals. Never rejects. */
-export async function checkSnapshots(
-  tools: ResticTools,
-  repository: SnapshotRepository,
-  sizes: Sizes,
-): Promise<Verdict> {
-  // restic would blame the password.
-  if (![...sizes.keys()].some((key) => key.startsWith(KEYS)))
-    return { problemOf: () => `${KEYS} has no key file` };
-  const location = storageLocation(repository.storage);
-  const check = checks.get(location) ?? {
-    fingerprint: null,
-    running: null,
-    verdict: { problemOf: () => undefined },
-  };
-  checks.set(location, check);
-  const hash = createHash('sha256').update(repository.password.reveal());
-  for (const [key, size] of sizes)
-    if (key.startsWith(`${REPOSITORY}/`) && !key.includes('/locks/')) hash.update(`${key} ${size}\n`);
-  const fingerprint = hash.digest('hex');
-  const [{ damage }, at] = [check, performance.now()];
-  const isExpired = damage && at - damage.at > Math.min((damage.at - damage.since) / 4, DAMAGE_RECHECK);
-  if (check.fingerprint !== fingerprint || isExpired)
-    check.running ??= findDamage(tools, repository)
-      .then(
-        (problemOf) => ({
-          fingerprint,
-          hasFailed: false,
-          verdict: { problemOf: problemOf ?? (() => undefined) },
-          damage: problemOf && { since: damage?.since ?? at, at },
-        }),
-        (error: unknown) => {
-          // A single failure is often only the lock of a snapshot or a prune.
-          const result = storageFailure(repository.storage, explained(error));
-          return {
-            fingerprint: null,
-            hasFailed: true,
-            verdict: { ...check.verdict, ...(check.hasFailed && !result.ok && { failure: result.message }) },
-          };
-        },
-      )
-      .then((result) => void Object.assign(check, result, { running: null }));
-  await bounded(systemClock, Promise.resolve(check.running), CHECK_WAIT).catch(() => {});
-  return check.verdict;
+  constructor(tools: ResticTools, work: WorkGroup) {
+    this.#tools = tools;
+    this.#work = work;
+  }
+
+  /** Checks the repository if its files have changed. Damage may have been a wrong read, so it is checked again at growing intervals. Never rejects. */
+  async verdictOn(repository: SnapshotRepository, sizes: Sizes): Promise<Verdict> {
+    // restic would blame the password.
+    if (![...sizes.keys()].some((key) => key.startsWith(KEYS)))
+      return { problemOf: () => `${KEYS} has no key file` };
+    const location = storageLocation(repository.storage);
+    const check = this.#checks.get(location) ?? {
+      fingerprint: null,
+      running: null,
+      verdict: { problemOf: () => undefined },
+    };
+    this.#checks.set(location, check);
+    const hash = createHash('sha256').update(repository.password.reveal());
+    for (const [key, size] of sizes)
+      if (key.startsWith(`${REPOSITORY}/`) && !key.includes('/locks/')) hash.update(`${key} ${size}\n`);
+    const fingerprint = hash.digest('hex');
+    const [{ damage }, at] = [check, performance.now()];
+    const isExpired = damage && at - damage.at > Math.min((damage.at - damage.since) / 4, DAMAGE_RECHECK);
+    if (check.fingerprint !== fingerprint || isExpired)
+      check.running ??= this.#work
+        .run('repository check', (signal) => findDamage(this.#tools, repository, signal))
+        .then(
+          (problemOf) => ({
+            fingerprint,
+            hasFailed: false,
+            verdict: { problemOf: problemOf ?? (() => undefined) },
+            damage: problemOf && { since: damage?.since ?? at, at },
+          }),
+          (error: unknown) => {
+            // A single failure is often only the lock of a snapshot or a prune.
+            const result = storageFailure(repository.storage, explained(error));
+            return {
+              fingerprint: null,
+              hasFailed: true,
+              verdict: {
+                ...check.verdict,
+                ...(check.hasFailed && !result.ok && { failure: result.message }),
+              },
+            };
+          },
+        )
+        .then((result) => void Object.assign(check, result, { running: null }));
+    await bounded(systemClock, Promise.resolve(check.running), CHECK_WAIT).catch(() => {});
+    return check.verdict;
+  }
 }
 
 /** Undefined if all snapshots are intact. */
 async function findDamage(
   tools: ResticTools,
   repository: SnapshotRepository,
+  stopped: AbortSignal,
 ): Promise<Verdict['problemOf'] | undefined> {
   const { measure, onSpawn } = childActivity();
   try {
     const damaged = await withRestic(tools, repository, (restic) =>
       whileProgressing({ what: 'the check', limit: CHECK_LIMIT, measure }, ({ signal }) =>
-        damagedSnapshots(restic, { signal, onSpawn }),
+        damagedSnapshots(restic, { signal: AbortSignal.any([signal, stopped]), onSpawn }),
       ),
     );
     if (damaged.length === 0) return undefined;

@@ -2,12 +2,12 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { runStorageCommand } from '../../../test/support/storageCommands.ts';
 import { secret } from '../../base/secret.ts';
 import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
 import type { StorageTarget } from '../../protocol/storage.ts';
 import { snapshotFile, writeSnapshotMetadata } from '../snapshots/metadata.ts';
 import { listBackups } from '../stored/backups.ts';
-import { runStorageCommand } from '../stored/run.ts';
 
 const NAME = '1970-01-01T00:00:10Z';
 const METADATA = `${NAME}.pbm.json`;

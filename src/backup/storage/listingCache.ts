@@ -122,11 +122,14 @@ export const archivedBackup =
     };
   };
 
-const caches = new Map<string, ListingCache>();
+export class ListingCaches {
+  readonly #caches = new Map<string, ListingCache>();
 
-export function listingCacheOf(location: string): ListingCache {
-  for (const [other, { usedAt }] of caches) if (Date.now() - usedAt > UNUSED_LIMIT) caches.delete(other);
-  const cache = caches.get(location) ?? new ListingCache();
-  caches.set(location, cache);
-  return cache;
+  of(location: string): ListingCache {
+    for (const [other, { usedAt }] of this.#caches)
+      if (Date.now() - usedAt > UNUSED_LIMIT) this.#caches.delete(other);
+    const cache = this.#caches.get(location) ?? new ListingCache();
+    this.#caches.set(location, cache);
+    return cache;
+  }
 }

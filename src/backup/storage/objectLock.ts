@@ -1,5 +1,5 @@
 /** Tests the versioning and Object Lock of an S3 bucket, and extends the locks of its files. Imported on demand, like the S3 client. */
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { posix } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { HeadObjectOutput, ObjectLockRetentionMode, S3 } from '@aws-sdk/client-s3';
@@ -64,12 +64,12 @@ export class Bucket {
   }
 
   /** Does what an attacker with the keys would do, to a test file. */
-  async protection(): Promise<BucketProtection> {
+  async protection(key: string): Promise<BucketProtection> {
     const [client, options] = [this.#client, this.#options];
     const settings = await unlessRefused(
       client.getBucketVersioning({ Bucket: this.#storage.bucket }, options),
     );
-    const { key, head } = await this.#testFile();
+    const head = await this.#writeTestFile(key);
     const { VersionId = 'null', ObjectLockMode: mode, ObjectLockRetainUntilDate: until, LastModified } = head;
     const version = { ...this.#objectAt(key), VersionId };
     const isVersioned = VersionId !== 'null';
@@ -101,11 +101,11 @@ export class Bucket {
   }
 
   /**
-   * Gives all current files in these folders the lock of a new file, and returns its end. The service computes that date, so a
+   * Gives all current files in these folders the lock of the new test file `key`, and returns its end. The service computes that date, so a
    * host with a wrong clock cannot lock the files for years. A file or folder that fails does not stop the others, and is reported at the end.
    */
-  async extendLocks(folders: readonly string[], advance: () => void): Promise<Millis> {
-    const { key, head } = await this.#testFile();
+  async extendLocks(key: string, folders: readonly string[], advance: () => void): Promise<Millis> {
+    const head = await this.#writeTestFile(key);
     const files = s3Files(this.#storage, this.#options.abortSignal);
     try {
       await files.remove(key);
@@ -191,11 +191,10 @@ export class Bucket {
       .catch((error: unknown) => (statusOf(error) === 404 ? null : Promise.reject(error)));
   }
 
-  async #testFile(): Promise<{ readonly key: string; readonly head: HeadObjectOutput }> {
-    const key = `.belay-check-${randomUUID()}`;
+  async #writeTestFile(key: string): Promise<HeadObjectOutput> {
     const files = s3Files(this.#storage, this.#options.abortSignal);
     await files.write(key, key).finally(() => files.close?.());
-    return { key, head: await this.#client.headObject(this.#objectAt(key), this.#options) };
+    return this.#client.headObject(this.#objectAt(key), this.#options);
   }
 
   #objectAt(key: string): { readonly Bucket: string; readonly Key: string } {

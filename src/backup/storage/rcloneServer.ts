@@ -2,10 +2,7 @@
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
-import { mkdtemp } from 'node:fs/promises';
 import { type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions, request } from 'node:http';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { Redactor } from '../../base/redact.ts';
@@ -16,6 +13,7 @@ import { abortable } from '../../system/clock.ts';
 import { endingWithParent, processEnvironment } from '../../system/environment.ts';
 import { goLimits } from '../../system/memoryBudget.ts';
 import { retry } from '../../system/retry.ts';
+import { temporaryDirectory } from '../../system/temporaryDirectory.ts';
 import { FOLDER, rcloneEnvironment } from './rcloneConfig.ts';
 
 const START_LIMIT: Millis = MINUTE;
@@ -58,7 +56,7 @@ export class RcloneServer {
 
   /** It runs until `close`, or until the signal is aborted. `parallel` limits the requests that rclone works on. */
   static async start(storage: RcloneStorage, signal: AbortSignal, parallel: number): Promise<RcloneServer> {
-    const directory = await mkdtemp(join(tmpdir(), 'belay-rclone-'));
+    const directory = await temporaryDirectory('rclone');
     const server = new RcloneServer(storage, directory, signal, parallel);
     try {
       const environment = await rcloneEnvironment(storage, directory);

@@ -9,11 +9,13 @@ import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { type S3Storage, type StorageTarget, storageLocation } from '../../protocol/storage.ts';
 import type { ResticTrial } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
+import type { WorkGroup } from '../../system/work.ts';
 import { type Restic, runRestic } from '../snapshots/cli.ts';
 import { type ResticTools, withRestic } from '../snapshots/method.ts';
 import { type Operation, OperationFailed } from '../storage/failure.ts';
 import { listFiles, type StorageFiles } from '../storage/files.ts';
 import { withStorage } from '../storage/open.ts';
+import type { TestNames } from './testNames.ts';
 
 /** A check waits this long for restic. A later check collects the result. */
 const TRIAL_WAIT: Millis = 10 * SECOND;
@@ -27,36 +29,20 @@ const TRIAL_KEPT: Readonly<Record<ResticTrial['state'], Millis>> = {
   untested: MINUTE,
 };
 
-/** By location: the test file that could not be deleted. The next check uses its name again, so that they do not pile up. */
-const undeleted = new Map<string, string>();
-/** By a hash of the storage and its keys. */
-const trials = new Map<string, Promise<ResticTrial>>();
-/** The work that may have test files on a storage. */
-const unfinished = new Set<Promise<unknown>>();
-
-/** Makes `finishStorageChecks` wait for work that writes test files and deletes them. */
-export function withTestFiles<T>(work: Promise<T>): Promise<T> {
-  unfinished.add(work);
-  return work.finally(() => unfinished.delete(work));
-}
-
 const attempt = <T>(operation: Operation, work: Promise<T>): Promise<T> =>
   work.catch((error: unknown) => Promise.reject(new OperationFailed(operation, error)));
 
-export async function checkFiles(files: StorageFiles, storage: StorageTarget): Promise<void> {
-  const location = storageLocation(storage);
-  const key = undeleted.get(location) ?? `.belay-check-${randomUUID()}`;
+export async function checkFiles(files: StorageFiles, storage: StorageTarget, key: string): Promise<void> {
   // Listing comes first, because some services create a missing bucket on the first write.
   await attempt('list', files.list(`${key}.d/`)[Symbol.asyncIterator]().next());
   if (storage.readOnly) return;
-  undeleted.delete(location);
   try {
     await attempt('write', files.write(key, key));
     if (String(await attempt('read', files.read(key))) !== key)
       throw new Error('a test file could not be read back');
     await attempt('delete', files.remove(key));
   } catch (error) {
-    await files.remove(key).catch(() => undeleted.set(location, key));
+    await files.remove(key).catch(() => {});
     throw error;
   }
 }
@@ -90,24 +76,35 @@ async function resticAdvice(
   );
 }
 
+/** Returns the number of deleted files. */
+const emptyDirectory = (directory: S3Storage): Promise<number> =>
+  withStorage(directory, AbortSignal.timeout(MINUTE), async (files) => {
+    const listed = await listFiles(files, '');
+    for (const { key } of listed) await files.remove(key);
+    return listed.length;
+  });
+
 /** Creates a repository in a directory of its own, and deletes it. */
-async function createRepository(tools: ResticTools, storage: S3Storage): Promise<ResticTrial> {
-  const scratch = { ...storage, prefix: posix.join(storage.prefix, `.belay-check-${randomUUID()}`) };
+async function createRepository(
+  tools: ResticTools,
+  storage: S3Storage,
+  name: string,
+  stopped: AbortSignal,
+): Promise<ResticTrial> {
+  const scratch = { ...storage, prefix: posix.join(storage.prefix, name) };
   const repository = { storage: scratch, password: secret(randomUUID()) };
   return withRestic(tools, repository, async (restic) => {
+    // An interrupted trial may have left its repository.
+    await emptyDirectory(scratch);
     const refused = new AbortController();
-    const signal = AbortSignal.any([refused.signal, AbortSignal.timeout(TRIAL_LIMIT)]);
+    const signal = AbortSignal.any([stopped, refused.signal, AbortSignal.timeout(TRIAL_LIMIT)]);
     let retries = 0;
     const onRetry = (error: string | null): void => {
       if (error !== null && ++retries >= TRIAL_RETRIES) refused.abort(new Error(error));
     };
     const failure = await runRestic(restic, ['init'], { signal, onRetry }).then(() => null, asBelayError);
-    const stored = await withStorage(scratch, AbortSignal.timeout(MINUTE), async (files) => {
-      const listed = await listFiles(files, '');
-      for (const { key } of listed) await files.remove(key);
-      return listed;
-    });
-    if (failure === null && stored.length > 0) return { state: 'works' };
+    const stored = await emptyDirectory(scratch);
+    if (failure === null && stored > 0) return { state: 'works' };
     const cause = failure?.message ?? 'its files did not arrive in the bucket';
     const parts = [`restic cannot store snapshots: ${cause}`, await resticAdvice(restic, storage)];
     return { state: 'fails', message: parts.filter(Boolean).join('; ') };
@@ -118,30 +115,41 @@ async function createRepository(tools: ResticTools, storage: S3Storage): Promise
  * restic has its own S3 client, which can fail where Belay's works. For the other types of storage, it makes the same system
  * calls as `checkFiles`, or uses rclone too.
  */
-export function tryRestic(tools: ResticTools, storage: S3Storage): Promise<ResticTrial> {
-  const keys = [storage.credentials?.accessKeyId.reveal(), storage.credentials?.secretAccessKey.reveal()];
-  const id = createHash('sha256')
-    .update(JSON.stringify([storage, keys]))
-    .digest('hex');
-  const untested = (cause: string): ResticTrial => ({
-    state: 'untested',
-    message: new Redactor().add(storage).message(`restic has not been tried on the storage: ${cause}`),
-  });
-  const start = async (): Promise<ResticTrial> => {
-    const result = await createRepository(tools, storage).catch((error: unknown) =>
-      untested(asBelayError(error).message),
-    );
-    setTimeout(() => trials.delete(id), TRIAL_KEPT[result.state]).unref();
-    return result;
-  };
-  const trial = trials.get(id) ?? withTestFiles(start());
-  trials.set(id, trial);
-  return bounded(systemClock, trial, TRIAL_WAIT).catch(() =>
-    untested('it is being installed, or is still running'),
-  );
-}
+export class ResticTrials {
+  readonly #tools: ResticTools;
+  readonly #work: WorkGroup;
+  readonly #names: TestNames;
+  /** By a hash of the storage and its keys. */
+  readonly #trials = new Map<string, Promise<ResticTrial>>();
 
-/** Waits a limited time for the running checks. Call before the process ends, because nothing else deletes their files. */
-export async function finishStorageChecks(): Promise<void> {
-  await bounded(systemClock, Promise.allSettled(unfinished), TRIAL_WAIT).catch(() => {});
+  constructor(tools: ResticTools, work: WorkGroup, names: TestNames) {
+    this.#tools = tools;
+    this.#work = work;
+    this.#names = names;
+  }
+
+  resultOn(storage: S3Storage): Promise<ResticTrial> {
+    const keys = [storage.credentials?.accessKeyId.reveal(), storage.credentials?.secretAccessKey.reveal()];
+    const id = createHash('sha256')
+      .update(JSON.stringify([storage, keys]))
+      .digest('hex');
+    const untested = (cause: string): ResticTrial => ({
+      state: 'untested',
+      message: new Redactor().add(storage).message(`restic has not been tried on the storage: ${cause}`),
+    });
+    const start = async (signal: AbortSignal): Promise<ResticTrial> => {
+      const result = await this.#names
+        .use(`restic ${storageLocation(storage)}`, (name) =>
+          createRepository(this.#tools, storage, name, signal),
+        )
+        .catch((error: unknown) => untested(asBelayError(error).message));
+      setTimeout(() => this.#trials.delete(id), TRIAL_KEPT[result.state]).unref();
+      return result;
+    };
+    const trial = this.#trials.get(id) ?? this.#work.run('restic trial', start);
+    this.#trials.set(id, trial);
+    return bounded(systemClock, trial, TRIAL_WAIT).catch(() =>
+      untested('it is being installed, or is still running'),
+    );
+  }
 }

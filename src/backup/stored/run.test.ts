@@ -1,15 +1,18 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { BSON } from 'mongodb';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { quiet } from '../../../test/support/channel/facts.ts';
+import { runStorageCommand } from '../../../test/support/storageCommands.ts';
 import { DAY, HOUR, MINUTE } from '../../base/units.ts';
+import { WorkGroup } from '../../system/work.ts';
 import * as verify from '../pbm/verify.ts';
 import { documentsOf } from '../storage/documents.ts';
 import { directoryFiles, type StorageFiles, withReadProgress } from '../storage/files.ts';
-import { finishStorageChecks } from './check.ts';
-import { runStorageCommand } from './run.ts';
+import { StorageCommands } from './run.ts';
+import { TestNames } from './testNames.ts';
 
 let path: string;
 
@@ -24,10 +27,22 @@ afterEach(() => {
 
 test('a process that is ending waits until a running check has deleted its test file', async () => {
   const ended = vi.fn();
-  void runStorageCommand({ kind: 'check', storage: { type: 'filesystem', path } }, MINUTE).then(ended);
-  await finishStorageChecks();
+  const work = new WorkGroup(quiet);
+  void new StorageCommands(work)
+    .run({ kind: 'check', storage: { type: 'filesystem', path } }, MINUTE)
+    .then(ended);
+  await work.stop();
   await new Promise((resolve) => process.nextTick(resolve));
   expect(ended).toHaveBeenCalledWith(expect.objectContaining({ ok: true }));
+  expect(readdirSync(path)).toEqual([]);
+});
+
+test('the next process deletes the test file of a check that was killed', async () => {
+  const journal = join(path, 'journal');
+  void new TestNames(journal).use(path, (name) => new Promise(() => writeFileSync(join(path, name), name)));
+  expect(readdirSync(path)).toHaveLength(2);
+  const next = new StorageCommands(new WorkGroup(quiet), undefined, journal);
+  await next.run({ kind: 'check', storage: { type: 'filesystem', path } }, MINUTE);
   expect(readdirSync(path)).toEqual([]);
 });
 

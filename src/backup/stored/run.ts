@@ -8,19 +8,21 @@ import { storageLocation } from '../../protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
+import { PolledWork, type WorkGroup } from '../../system/work.ts';
 import type { Directory } from '../method.ts';
 import { deleteBackup, pruneOplog, savedSpace, verifyBackup } from '../methods.ts';
-import { searchOplog } from '../search/searches.ts';
+import { OplogSearches } from '../search/searches.ts';
 import type { ResticRun } from '../snapshots/cli.ts';
-import { checkSnapshots, deleteSnapshot, type ResticTools, withRestic } from '../snapshots/method.ts';
+import { deleteSnapshot, RepositoryChecks, type ResticTools, withRestic } from '../snapshots/method.ts';
 import { storageFailure } from '../storage/failure.ts';
 import { inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
-import { listingCacheOf } from '../storage/listingCache.ts';
+import { ListingCaches } from '../storage/listingCache.ts';
 import { requireMarker, runMarkerCommand } from '../storage/marker.ts';
 import { openStorage, withStorage, withStorageProgress } from '../storage/open.ts';
 import { deleteBackups, listBackups, RECORD_FILE } from './backups.ts';
-import { checkFiles, tryRestic, withTestFiles } from './check.ts';
+import { checkFiles, ResticTrials } from './check.ts';
 import { ReadBack } from './readBack.ts';
+import { TestNames } from './testNames.ts';
 
 export { openStorage, withStorage, withStorageProgress };
 
@@ -29,40 +31,12 @@ const SFTP_CONNECTIONS = 4;
 /** The time without progress of a command in the background. */
 const STALL_LIMIT: Millis = HOUR;
 const READ_STALL_LIMIT: Millis = 10 * MINUTE;
-/** How long a finished check waits to be collected. */
-const RESULT_KEPT: Millis = 10 * MINUTE;
-const background = new Map<string, Promise<StorageResult>>();
 
 /** For a process that is not an agent. */
 const OWN_TOOLS: ResticTools = {
   restic: () => obtainRestic(resticInstaller({}, process.env), process.env['PATH'] ?? ''),
   scratch: tmpdir(),
 };
-
-/**
- * Verifying, pruning and locking may take longer than a command can. They continue in the background, and the same command collects
- * the result.
- */
-export async function runStorageCommand(
-  command: StorageCommand,
-  timeoutMillis: Millis,
-  fenced?: AbortSignal,
-  tools = OWN_TOOLS,
-): Promise<StorageResult> {
-  if (command.kind === 'check' || command.kind === 'protection')
-    return withTestFiles(run(command, tools, timeoutMillis, fenced));
-  const work = backgroundWork(command);
-  if (work === null) return run(command, tools, timeoutMillis, fenced);
-  // The other Backups may change while a deletion runs.
-  const key = JSON.stringify({ ...command, resticIds: undefined });
-  const forget = (): unknown => background.get(key) === running && background.delete(key);
-  const running: Promise<StorageResult> =
-    background.get(key) ?? run(command, tools, null).finally(() => setTimeout(forget, RESULT_KEPT).unref());
-  background.set(key, running);
-  const result = await bounded(systemClock, running, timeoutMillis * 0.8).catch(() => null);
-  if (result !== null) forget();
-  return result ?? { ok: false, code: 'StorageUnavailable', pending: true, message: `still ${work}` };
-}
 
 /** Null for a command that does not continue in the background. */
 function backgroundWork(command: StorageCommand): string | null {
@@ -72,111 +46,158 @@ function backgroundWork(command: StorageCommand): string | null {
   return command.kind === 'deleteBackup' && isSnapshotName(command.backup) ? 'pruning' : null;
 }
 
-/** Without a timeout, the command continues while it makes progress. */
-async function run(
-  command: StorageCommand,
-  tools: ResticTools,
-  timeoutMillis: Millis | null,
-  fenced?: AbortSignal,
-): Promise<StorageResult> {
-  const { storage } = command;
-  const ended = new AbortController();
-  const signal = AbortSignal.any([ended.signal, ...(fenced ? [fenced] : [])]);
-  let files: StorageFiles | undefined;
-  try {
-    const { measure, onSpawn } = childActivity();
-    const work = async (advance?: () => void): Promise<StorageResult> => {
-      if (command.kind === 'searchOplog') {
-        const search = await searchOplog(command, (stop, read) => withStorage(storage, stop, read));
-        return { ok: true, found: [], search };
-      }
-      if (command.kind === 'protection' || command.kind === 'extendLocks') {
-        if (storage.type !== 's3') throw new Error('only an S3 bucket has Object Lock');
-        const bucket = new (await import('../storage/objectLock.ts')).Bucket(storage, signal);
-        return command.kind === 'protection'
-          ? { ok: true, found: [], protection: await bucket.protection() }
-          : {
-              ok: true,
-              found: [],
-              lockedUntil: await bucket.extendLocks(command.folders, () => advance?.()),
-            };
-      }
-      files = await openStorage(
-        storage,
-        signal,
-        ['deleteBackup', 'readBack'].includes(command.kind) ? 1 : SFTP_CONNECTIONS,
-      );
-      if (advance) files = withReadProgress(files, advance);
-      // The mount may have gone meanwhile, and then the files only seemed to be absent.
-      return dispatch(files, command, tools, { signal, onSpawn }).finally(() => requireMarker(storage));
-    };
-    if (timeoutMillis !== null) return await bounded(systemClock, work(), timeoutMillis);
-    const what = backgroundWork(command) ?? command.kind;
-    const limit = command.kind === 'readBack' ? READ_STALL_LIMIT : STALL_LIMIT;
-    return await whileProgressing({ what, limit, measure }, ({ advance }) => work(advance));
-  } catch (error) {
-    return storageFailure(storage, error);
-  } finally {
-    ended.abort();
-    files?.close?.();
-  }
-}
+/** One for each process that reaches storages. It keeps what outlasts a command. */
+export class StorageCommands {
+  readonly #work: WorkGroup;
+  readonly #tools: ResticTools;
+  readonly #testNames: TestNames;
+  readonly #background: PolledWork<StorageResult>;
+  readonly #checks: RepositoryChecks;
+  readonly #trials: ResticTrials;
+  readonly #searches: OplogSearches;
+  readonly #listings = new ListingCaches();
 
-async function dispatch(
-  files: StorageFiles,
-  command: Exclude<StorageCommand, { readonly kind: 'searchOplog' | 'protection' | 'extendLocks' }>,
-  tools: ResticTools,
-  resticRun: ResticRun,
-): Promise<StorageResult> {
-  const password = command.snapshots?.password;
-  const repository = password && { storage: command.storage, password };
-  const done = { ok: true, found: [] } as const;
-  switch (command.kind) {
-    case 'marker':
-      return runMarkerCommand(files, command);
-    case 'record': {
-      if (command.data !== undefined)
-        return files.write(RECORD_FILE, Buffer.from(command.data, 'base64')).then(() => done);
-      const record = await files.read(RECORD_FILE);
-      return record === null ? done : { ...done, record: record.toString('base64') };
-    }
-    case 'verify':
-      return verifyBackup(files, command);
-    case 'measureOplog': {
-      const sizes = await inBatches(command.replicaSets, (replicaSet) =>
-        savedSpace(files, { ...command, replicaSet }, command.from, command.to),
+  /** `journal` is the file that records the names of test files. */
+  constructor(work: WorkGroup, tools: ResticTools = OWN_TOOLS, journal?: string) {
+    this.#work = work;
+    this.#tools = tools;
+    this.#testNames = new TestNames(journal);
+    this.#background = new PolledWork(work, 'storage command');
+    this.#checks = new RepositoryChecks(tools, work);
+    this.#trials = new ResticTrials(tools, work, this.#testNames);
+    this.#searches = new OplogSearches(work);
+  }
+
+  /**
+   * Verifying, pruning and locking may take longer than a command can. They continue in the background, and the same command collects
+   * the result.
+   */
+  async run(command: StorageCommand, timeoutMillis: Millis, fenced?: AbortSignal): Promise<StorageResult> {
+    const work = backgroundWork(command);
+    if (work === null) {
+      // An aborted check could not delete its test file.
+      const isCheck = command.kind === 'check' || command.kind === 'protection';
+      return this.#work.run('storage command', (stopped) =>
+        this.#execute(command, timeoutMillis, [fenced ?? [], isCheck ? [] : stopped].flat()),
       );
-      return { ...done, replayBytes: Math.max(0, ...sizes) };
     }
-    case 'list': {
-      const check: Directory['check'] = repository && ((sizes) => checkSnapshots(tools, repository, sizes));
-      const cache = listingCacheOf(storageLocation(command.storage));
-      return { ok: true, found: await listBackups(files, check, cache, command.startingWith) };
+    // The other Backups may change while a deletion runs.
+    const key = JSON.stringify({ ...command, resticIds: undefined });
+    const result = await this.#background.poll(key, timeoutMillis * 0.8, (stopped) =>
+      this.#execute(command, null, [stopped]),
+    );
+    return result ?? { ok: false, code: 'StorageUnavailable', pending: true, message: `still ${work}` };
+  }
+
+  /** Without a timeout, the command continues while it makes progress. */
+  async #execute(
+    command: StorageCommand,
+    timeoutMillis: Millis | null,
+    signals: readonly AbortSignal[],
+  ): Promise<StorageResult> {
+    const { storage } = command;
+    const ended = new AbortController();
+    const signal = AbortSignal.any([ended.signal, ...signals]);
+    let files: StorageFiles | undefined;
+    try {
+      const { measure, onSpawn } = childActivity();
+      const work = async (advance?: () => void): Promise<StorageResult> => {
+        if (command.kind === 'searchOplog') {
+          const search = await this.#searches.answer(command, (stop, read) =>
+            withStorage(storage, stop, read),
+          );
+          return { ok: true, found: [], search };
+        }
+        if (command.kind === 'protection' || command.kind === 'extendLocks') {
+          if (storage.type !== 's3') throw new Error('only an S3 bucket has Object Lock');
+          const bucket = new (await import('../storage/objectLock.ts')).Bucket(storage, signal);
+          return this.#testNames.use(storageLocation(storage), async (key) =>
+            command.kind === 'protection'
+              ? { ok: true, found: [], protection: await bucket.protection(key) }
+              : {
+                  ok: true,
+                  found: [],
+                  lockedUntil: await bucket.extendLocks(key, command.folders, () => advance?.()),
+                },
+          );
+        }
+        files = await openStorage(
+          storage,
+          signal,
+          ['deleteBackup', 'readBack'].includes(command.kind) ? 1 : SFTP_CONNECTIONS,
+        );
+        if (advance) files = withReadProgress(files, advance);
+        // The mount may have gone meanwhile, and then the files only seemed to be absent.
+        return this.#dispatch(files, command, { signal, onSpawn }).finally(() => requireMarker(storage));
+      };
+      if (timeoutMillis !== null) return await bounded(systemClock, work(), timeoutMillis);
+      const what = backgroundWork(command) ?? command.kind;
+      const limit = command.kind === 'readBack' ? READ_STALL_LIMIT : STALL_LIMIT;
+      return await whileProgressing({ what, limit, measure }, ({ advance }) => work(advance));
+    } catch (error) {
+      return storageFailure(storage, error);
+    } finally {
+      ended.abort();
+      files?.close?.();
     }
-    case 'check': {
-      const { storage, withRestic } = command;
-      await checkFiles(files, storage);
-      return withRestic && storage.type === 's3' && !storage.readOnly
-        ? { ...done, restic: await tryRestic(tools, storage) }
-        : done;
+  }
+
+  async #dispatch(
+    files: StorageFiles,
+    command: Exclude<StorageCommand, { readonly kind: 'searchOplog' | 'protection' | 'extendLocks' }>,
+    resticRun: ResticRun,
+  ): Promise<StorageResult> {
+    const password = command.snapshots?.password;
+    const repository = password && { storage: command.storage, password };
+    const done = { ok: true, found: [] } as const;
+    switch (command.kind) {
+      case 'marker':
+        return runMarkerCommand(files, command);
+      case 'record': {
+        if (command.data !== undefined)
+          return files.write(RECORD_FILE, Buffer.from(command.data, 'base64')).then(() => done);
+        const record = await files.read(RECORD_FILE);
+        return record === null ? done : { ...done, record: record.toString('base64') };
+      }
+      case 'verify':
+        return verifyBackup(files, command);
+      case 'measureOplog': {
+        const sizes = await inBatches(command.replicaSets, (replicaSet) =>
+          savedSpace(files, { ...command, replicaSet }, command.from, command.to),
+        );
+        return { ...done, replayBytes: Math.max(0, ...sizes) };
+      }
+      case 'list': {
+        const check: Directory['check'] =
+          repository && ((sizes) => this.#checks.verdictOn(repository, sizes));
+        const cache = this.#listings.of(storageLocation(command.storage));
+        return { ok: true, found: await listBackups(files, check, cache, command.startingWith) };
+      }
+      case 'check': {
+        const { storage, withRestic } = command;
+        await this.#testNames.use(storageLocation(storage), (key) => checkFiles(files, storage, key));
+        return withRestic && storage.type === 's3' && !storage.readOnly
+          ? { ...done, restic: await this.#trials.resultOn(storage) }
+          : done;
+      }
+      case 'readBack': {
+        if (repository === undefined) throw new Error('the backups cannot be read without the password');
+        const readBack = await withRestic(this.#tools, repository, (restic) =>
+          new ReadBack(restic, files, command, resticRun.signal).run(),
+        );
+        return { ...done, readBack };
+      }
+      case 'pruneOplog':
+        await pruneOplog(files, command.before, command.chunksBefore);
+        return done;
+      case 'deleteBackup':
+        if (isSnapshotName(command.backup))
+          await deleteSnapshot(this.#tools, files, repository ?? null, command, resticRun);
+        else await deleteBackup(files, command.backup);
+        return done;
+      case 'purge':
+        await deleteBackups(files, command.onlyWithoutBackups);
+        return done;
     }
-    case 'readBack': {
-      if (repository === undefined) throw new Error('the backups cannot be read without the password');
-      const readBack = await withRestic(tools, repository, (restic) =>
-        new ReadBack(restic, files, command, resticRun.signal).run(),
-      );
-      return { ...done, readBack };
-    }
-    case 'pruneOplog':
-      await pruneOplog(files, command.before, command.chunksBefore);
-      return done;
-    case 'deleteBackup':
-      if (isSnapshotName(command.backup))
-        await deleteSnapshot(tools, files, repository ?? null, command, resticRun);
-      else await deleteBackup(files, command.backup);
-      return done;
-    case 'purge':
-      await deleteBackups(files, command.onlyWithoutBackups);
-      return done;
   }
 }

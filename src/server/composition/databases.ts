@@ -1,5 +1,6 @@
 import { asBelayError } from '../../base/error.ts';
 import { InformerFleet, MaintenanceService } from '../../maintenance/service/index.ts';
+import type { LocalAccess } from '../../mongodb/effects/protection/backup/storage/storages.ts';
 import { addProvider, type RunningProvider } from '../../mongodb/effects/setup.ts';
 import { HostsPlatform } from '../../platforms/hosts/platform.ts';
 import { KubernetesPlatform } from '../../platforms/kubernetes/platform.ts';
@@ -7,7 +8,7 @@ import type { ZeropsPlatform } from '../../platforms/zerops/platform.ts';
 import { CaRotation } from '../auth/caRotation.ts';
 import { forgetHost } from '../auth/hostKeys.ts';
 import { hostResolver } from '../core/resolveHost.ts';
-import { LOCAL_ACCESS } from '../features/backups/storageAccess.ts';
+import { openLocalAccess } from '../features/backups/storageAccess.ts';
 import { Watcher } from '../features/external/watcher.ts';
 import { ownDataFinder } from '../features/recovery/ownData.ts';
 import type { Core } from './core.ts';
@@ -19,6 +20,7 @@ export interface Databases {
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;
   readonly provider: RunningProvider;
+  readonly localAccess: LocalAccess;
   readonly caRotation: CaRotation;
 }
 
@@ -52,10 +54,12 @@ export async function openDatabases(
     fleetLimit: options.maintenanceLimit,
   });
   resources.defer(() => fleet.close());
+  const localAccess = openLocalAccess(core.log);
+  resources.defer(() => localAccess.close());
   const provider = addProvider({
     ...core,
     platforms,
-    localAccess: LOCAL_ACCESS,
+    localAccess,
     resolveHost: hostResolver(core.clock),
     findOwnData: ownDataFinder(core),
     gate: maintenance,
@@ -67,7 +71,7 @@ export async function openDatabases(
   const caRotation = new CaRotation({ ...core, changed: () => provider.authorityChanged() });
   producers.defer(() => caRotation.close());
   forgetDeletedObjects(core);
-  return { zerops, watcher, maintenance, provider, caRotation };
+  return { zerops, watcher, maintenance, provider, localAccess, caRotation };
 }
 
 /** Drops the CA of a deleted database, and the keys and connection of a deleted Host. A changed Host is authenticated again. */

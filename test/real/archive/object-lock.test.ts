@@ -1,13 +1,14 @@
 /** An agent's storage commands on locked buckets of MinIO, with the permissions that the manual lists. It starts no MongoDB. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { inBatches, listFiles } from '../../../src/backup/storage/files.ts';
-import { runStorageCommand, withStorage } from '../../../src/backup/stored/run.ts';
+import { withStorage } from '../../../src/backup/stored/run.ts';
 import { DAY, MINUTE } from '../../../src/base/units.ts';
 import type { S3Storage } from '../../../src/protocol/storage.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { permissionsIn, startMinio, type TestMinio } from '../../support/minio.ts';
 import { startCountingProxy } from '../../support/oldStorage.ts';
 import { range } from '../../support/restores.ts';
+import { runStorageCommand } from '../../support/storageCommands.ts';
 
 const WRITER = permissionsIn('storages', 'second-storage');
 const KEYS = ['a/1', 'a/2', 'b/1'];

@@ -9,12 +9,13 @@ import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { runRestic } from '../../../src/backup/snapshots/cli.ts';
 import { forget, prune, repairRepository, runUnlocked } from '../../../src/backup/snapshots/repository.ts';
 import { inBatches, listFiles } from '../../../src/backup/storage/files.ts';
-import { runStorageCommand, withStorage } from '../../../src/backup/stored/run.ts';
+import { withStorage } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { GIB, MIB, MINUTE } from '../../../src/base/units.ts';
 import type { StorageTarget } from '../../../src/protocol/storage.ts';
 import { installRclone, startRemote, type TestRemote } from '../../support/remoteStorages.ts';
 import { resticBuild } from '../../support/restic.ts';
+import { runStorageCommand } from '../../support/storageCommands.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'belay-sftp-test-'));
 let sftp: TestRemote;

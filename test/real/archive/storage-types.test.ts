@@ -6,7 +6,7 @@ import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { StorageFiles } from '../../../src/backup/storage/files.ts';
-import { runStorageCommand, withStorage } from '../../../src/backup/stored/run.ts';
+import { withStorage } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { MIB, MINUTE } from '../../../src/base/units.ts';
 import { windowPolicy } from '../../support/archive.ts';
@@ -25,6 +25,7 @@ import { contents, ONE_MEMBER, restore, timeBetweenMarks } from '../../support/r
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { applyPassword } from '../../support/snapshots.ts';
 import { commandOf, kill, Stack } from '../../support/stack.ts';
+import { runStorageCommand } from '../../support/storageCommands.ts';
 
 const remotes = {} as Record<RemoteType, TestRemote>;
 let env: Record<string, string>;

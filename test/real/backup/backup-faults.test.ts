@@ -4,7 +4,6 @@ import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { runStorageCommand } from '../../../src/backup/stored/run.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { applyKeys, applyS3Storage, Backups, documentOf } from '../../support/backups.ts';
@@ -12,6 +11,7 @@ import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { has, kill, LONG, Stack } from '../../support/stack.ts';
+import { runStorageCommand } from '../../support/storageCommands.ts';
 
 vi.setConfig({ testTimeout: 3 * LONG, hookTimeout: 4 * LONG });
 

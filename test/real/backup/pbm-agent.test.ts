@@ -96,7 +96,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await client?.close();
-  await bench?.agent.close({ stopMembers: true });
+  await bench?.agent.close('removal');
   await bench?.close();
   await s3?.close();
 });

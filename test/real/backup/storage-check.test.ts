@@ -5,7 +5,6 @@ import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { knowsRegion } from '../../../src/backup/stored/check.ts';
-import { runStorageCommand } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { MINUTE } from '../../../src/base/units.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
@@ -18,6 +17,7 @@ import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
+import { runStorageCommand } from '../../support/storageCommands.ts';
 
 interface Status {
   readonly message: string;

@@ -1,9 +1,9 @@
 // @module-tag real-periods
 /** Measuring, checking and dropping a large database take longer than a member gets to answer. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { admin, type CommandContext } from '../../../src/agent/core/database/commandContext.ts';
+import { admin } from '../../../src/agent/core/database/commandContext.ts';
 import { ClientPool } from '../../../src/agent/core/database/mongo.ts';
-import { checkData } from '../../../src/agent/features/commands/checkData.ts';
+import { DataChecks } from '../../../src/agent/features/commands/checkData.ts';
 import { ExternalSets } from '../../../src/agent/features/external/externalSets.ts';
 import { runCommand } from '../../../src/agent/member/databaseCommands.ts';
 import { secret } from '../../../src/base/secret.ts';
@@ -11,6 +11,7 @@ import { type Millis, SECOND } from '../../../src/base/units.ts';
 import { STILL_DROPPING } from '../../../src/protocol/dataDirectory.ts';
 import { surveyServers } from '../../../src/server/features/external/survey.ts';
 import { systemClock } from '../../../src/system/clock.ts';
+import { WorkGroup } from '../../../src/system/work.ts';
 import { ExternalSet, ROOT } from '../../support/external/replicaSet.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 
@@ -55,11 +56,12 @@ test('a repeated discovery gets the size that the first one could not wait for',
 
 const as = { user: ROOT.user, db: 'admin', password: secret(ROOT.pwd) };
 
-function asAgent(): CommandContext {
+function asAgent() {
   const clients = new ClientPool(systemClock);
   onTestFinished(() => clients.clear());
   const config = { port: Number(set.member(0).host.split(':')[1]), tlsMode: 'disabled' } as never;
-  return { config, clients, ownsPort: () => true, signal: new AbortController().signal };
+  const features = { dataChecks: new DataChecks(new WorkGroup(console)), restoreChecks: {} as never };
+  return { config, clients, features, ownsPort: () => true, signal: new AbortController().signal };
 }
 
 test("a drill's check reports progress within a collection", async () => {
@@ -75,7 +77,7 @@ test("a drill's check reports progress within a collection", async () => {
     }),
   };
   await expect
-    .poll(() => checkData(context, { kind: 'checkData', as, requestId: 'r', query }))
+    .poll(() => context.features.dataChecks.poll(context, { kind: 'checkData', as, requestId: 'r', query }))
     .toMatchObject({
       result: { state: 'succeeded', documents: 100, progress: expect.toSatisfy((count) => count > 2) },
     });

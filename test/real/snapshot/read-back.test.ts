@@ -14,7 +14,6 @@ import { writeSnapshotMetadata } from '../../../src/backup/snapshots/metadata.ts
 import { prepareRepository, runReading } from '../../../src/backup/snapshots/repository.ts';
 import { listFiles, type StorageFiles } from '../../../src/backup/storage/files.ts';
 import { s3Files } from '../../../src/backup/storage/s3.ts';
-import { runStorageCommand } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { GIB, HOUR, MIB } from '../../../src/base/units.ts';
 import { succeeded } from '../../../src/mongodb/effects/protection/backup/storage/storages.ts';
@@ -22,6 +21,7 @@ import type { StorageCommand } from '../../../src/protocol/storageCommands.ts';
 import { startLyingGateway } from '../../support/lyingGateway.ts';
 import { resticBuild } from '../../support/restic.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
+import { storageCommands } from '../../support/storageCommands.ts';
 
 const root = fs.mkdtempSync(join(tmpdir(), 'belay-read-back-'));
 const data = join(root, 'data');
@@ -39,16 +39,11 @@ let keyFiles = {};
 /** The pack with the data of snapshot a. */
 let pack: string;
 
+const commands = storageCommands({ restic: async () => restic.build, scratch: root });
 const send = (command: object) =>
-  runStorageCommand(
-    { storage: restic.storage, snapshots: { password }, ...command } as StorageCommand,
-    HOUR,
-    undefined,
-    {
-      restic: async () => restic.build,
-      scratch: root,
-    },
-  ).then(succeeded);
+  commands
+    .run({ storage: restic.storage, snapshots: { password }, ...command } as StorageCommand, HOUR)
+    .then(succeeded);
 const readBack = async (fields = {}) =>
   (
     await send({

@@ -15,12 +15,12 @@ import {
 } from '../../../src/backup/snapshots/repository.ts';
 import { directoryFiles } from '../../../src/backup/storage/files.ts';
 import { deleteBackups } from '../../../src/backup/stored/backups.ts';
-import { runStorageCommand } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { HOUR, MIB, MINUTE } from '../../../src/base/units.ts';
 import type { StorageResult } from '../../../src/protocol/storageCommands.ts';
 import { canMount } from '../../support/mounts.ts';
 import { resticBuild } from '../../support/restic.ts';
+import { storageCommands } from '../../support/storageCommands.ts';
 
 const root = fs.mkdtempSync(join(tmpdir(), 'belay-repair-'));
 const [data, folder] = [join(root, 'data'), join(root, 'folder')];
@@ -39,10 +39,10 @@ async function backUp(name: string, target = restic, size = MIB): Promise<string
 }
 
 const remove = (backup: string, { storage, password, build } = restic): Promise<StorageResult> =>
-  runStorageCommand({ kind: 'deleteBackup', storage, snapshots: { password }, backup }, HOUR, undefined, {
-    restic: async () => build,
-    scratch: root,
-  });
+  storageCommands({ restic: async () => build, scratch: root }).run(
+    { kind: 'deleteBackup', storage, snapshots: { password }, backup },
+    HOUR,
+  );
 
 beforeAll(async () => {
   fs.mkdirSync(data);

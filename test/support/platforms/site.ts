@@ -62,7 +62,7 @@ export async function openSite(
     },
     close: async () => {
       await plane.close();
-      await Promise.allSettled(agents.map((agent) => agent.close({ stopMembers: true })));
+      await Promise.allSettled(agents.map((agent) => agent.close('removal')));
       remove();
     },
   };

@@ -6,6 +6,7 @@ import { asBelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { OperationFacts } from '../../../protocol/facts.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
+import type { WorkGroup } from '../../../system/work.ts';
 import type { Executables } from '../host/executables.ts';
 import { servicePaths } from '../layout.ts';
 import { PREFLIGHT_RETRY_CAP, PREFLIGHT_RETRY_FIRST } from '../limits.ts';
@@ -17,6 +18,7 @@ const ANSWER_WITHIN: Millis = 2 * SECOND;
 const RESULTS_KEPT = 500;
 
 interface Options {
+  readonly work: WorkGroup;
   readonly executables: Executables;
   readonly install: (inputs: ConfigInputs, progress: (message: string) => void) => Promise<void>;
   readonly scratch: string;
@@ -40,7 +42,7 @@ export class Preflights {
 
   /** Starts the check or reports on it. A failed check is repeated with backoff and stays failed until it passes. */
   async ask(inputs: ConfigInputs): Promise<OperationFacts> {
-    const { executables, clock } = this.#options;
+    const { executables, clock, work } = this.#options;
     const { product, version } = inputs;
     const executable = await executables.find(product, version).catch(() => null);
     // Members that differ only in their port share a check. A newly installed binary gets a new one.
@@ -59,7 +61,7 @@ export class Preflights {
     if (check.retryAt <= clock.now()) {
       check.answerable = new Promise((resolve) => {
         const cancel = clock.at(clock.now() + ANSWER_WITHIN, resolve);
-        void this.#run(check, inputs).then(cancel).then(resolve);
+        work.start('preflight', () => this.#run(check, inputs).then(cancel).then(resolve));
       });
     }
     await check.answerable;

@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { type Document, MongoClient, type MongoClientOptions, MongoServerError } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
+import { asBelayError } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { HOUR, type Millis } from '../../../base/units.ts';
 import { sendsCertificate } from '../../../model/mongodb/clusterAuth.ts';
@@ -243,7 +244,7 @@ export function refusal(failure: unknown): Refusal {
     code: null,
     codeName: name,
     message,
-    class: isDriverError(name) ? 'transient' : 'permanent',
+    class: isDriverError(name) || asBelayError(failure).code === 'AgentStopping' ? 'transient' : 'permanent',
   };
 }
 

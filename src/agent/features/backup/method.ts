@@ -6,6 +6,7 @@ import type { BackupFacts, BackupGoal, BackupJob } from '../../../protocol/backu
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { StorageMarker } from '../../../protocol/storage.ts';
+import type { WorkGroup } from '../../../system/work.ts';
 import type { Cluster } from './cluster.ts';
 import type { BackupQueue, JobResult, QueuedJob } from './queue/queue.ts';
 
@@ -13,6 +14,9 @@ import type { BackupQueue, JobResult, QueuedJob } from './queue/queue.ts';
 export interface BackupMember {
   /** Holds the goal, the jobs and each method's own files. */
   readonly directory: string;
+  /** A shutdown aborts `jobs` first, and the rest of `work` after mongod has stopped. */
+  readonly work: WorkGroup;
+  readonly jobs: WorkGroup;
   readonly config: () => MemberGoalConfig | null;
   readonly database: () => DatabaseFacts | null;
   readonly pid: () => number | null;
@@ -58,6 +62,8 @@ export interface MemberStop {
   readonly config: MemberGoalConfig;
   /** The stop was not ordered by the control plane, so all other processes of the database may be stopping too. */
   readonly uncoordinated: boolean;
+  /** The agent has no monitoring connection to the member. */
+  readonly isSilent: boolean;
   /** The member restarts on another data directory, as all members do at once in a restore. */
   readonly switchesData: boolean;
 }

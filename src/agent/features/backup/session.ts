@@ -6,6 +6,7 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import type { BackupFacts, BackupGoal, BackupJob } from '../../../protocol/backups.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { StorageMarker } from '../../../protocol/storage.ts';
+import type { WorkGroup } from '../../../system/work.ts';
 import { Cluster } from './cluster.ts';
 import type { BackupMember, BackupMethod, Convergence, Session } from './method.ts';
 import { BackupQueue, type JobResult, type QueuedJob } from './queue/queue.ts';
@@ -22,8 +23,8 @@ export class BackupSession implements Session {
   unmounted: readonly StorageMarker[] = [];
   readonly queue: BackupQueue;
   readonly cluster: Cluster;
-  readonly #abort = new AbortController();
-  readonly signal: AbortSignal = this.#abort.signal;
+  readonly #work: WorkGroup;
+  readonly signal: AbortSignal;
   readonly #member: BackupMember;
   readonly #methods: readonly BackupMethod[];
   readonly #markers = new MarkerWatch();
@@ -38,8 +39,11 @@ export class BackupSession implements Session {
     this.#member = member;
     this.#methods = methods;
     this.goal = goal;
+    this.#work = member.jobs.subgroup();
+    this.signal = this.#work.signal;
     this.cluster = new Cluster(member, this.signal);
     this.queue = new BackupQueue({
+      work: this.#work,
       directory: join(member.directory, JOBS_DIRECTORY),
       // The facts are read first, so that they are reported together with the job's result.
       execute: (context, job) => this.#execute(context, job).finally(() => this.#refresh()),
@@ -69,7 +73,7 @@ export class BackupSession implements Session {
 
   /** Interrupts the running job, which the next agent resumes. Resolves when the current tick has ended. */
   end(): Promise<void> {
-    this.#abort.abort();
+    this.#work.abort();
     clearTimeout(this.#timer);
     return this.#ticking;
   }

@@ -10,8 +10,10 @@ import { splitNamespace } from '../../../collections/namespace.ts';
 import { osErrorIn } from '../../../model/mongodb/limits.ts';
 import type { DataCheck } from '../../../protocol/dataCheck.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../../protocol/goalConfig.ts';
+import { abortable } from '../../../system/clock.ts';
+import type { WorkGroup } from '../../../system/work.ts';
 import { type CommandContext, done } from '../../core/database/commandContext.ts';
-import { type ClientPool, dropClient, endpointOf, openClient, refusal } from '../../core/database/mongo.ts';
+import { dropClient, endpointOf, openClient, refusal } from '../../core/database/mongo.ts';
 
 type Command = Extract<DatabaseCommand, { kind: 'checkData' }>;
 
@@ -26,18 +28,24 @@ interface Job {
   interruption?: CommandOutcome;
 }
 
-/** The latest job of each member. */
-const jobs = new WeakMap<ClientPool, Job>();
+/** Keeps a member's latest check. */
+export class DataChecks {
+  readonly #jobs: WorkGroup;
+  #latest: Job | undefined;
 
-export async function checkData(context: CommandContext, command: Command): Promise<CommandOutcome> {
-  const known = jobs.get(context.clients);
-  const job = known?.requestId === command.requestId ? known : start(context, command);
-  if (job.interruption === undefined) jobs.set(context.clients, job);
-  else jobs.delete(context.clients);
-  return job.interruption ?? done({ ...job.result });
+  constructor(jobs: WorkGroup) {
+    this.#jobs = jobs;
+  }
+
+  async poll(context: CommandContext, command: Command): Promise<CommandOutcome> {
+    const job =
+      this.#latest?.requestId === command.requestId ? this.#latest : start(this.#jobs, context, command);
+    this.#latest = job.interruption === undefined ? job : undefined;
+    return job.interruption ?? done({ ...job.result });
+  }
 }
 
-function start({ config }: CommandContext, { as, requestId, query }: Command): Job {
+function start(jobs: WorkGroup, { config }: CommandContext, { as, requestId, query }: Command): Job {
   const result: DataCheck = {
     state: 'running',
     message: 'validating the collections',
@@ -47,7 +55,10 @@ function start({ config }: CommandContext, { as, requestId, query }: Command): J
   const job: Job = { requestId, result };
   // A pooled client would be closed as idle during a long command.
   const client = openClient(endpointOf(config), as);
-  void (query === undefined ? validateAll(client, result) : count(client, query, result))
+  void jobs
+    .run('data check', (signal) =>
+      abortable(query === undefined ? validateAll(client, result) : count(client, query, result), signal),
+    )
     .then(
       () => {
         result.state = 'succeeded';

@@ -32,7 +32,7 @@ function at(replies: Replies, ownsPort = true, product = 'mongod') {
   };
   const clients = { get: () => client, clear: () => {} } as unknown as ClientPool;
   const config = { product, port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
-  const context = { config, clients, ownsPort: () => ownsPort };
+  const context = { config, features: {} as never, clients, ownsPort: () => ownsPort };
   const options = { timeoutMillis: 15_000, signal: new AbortController().signal, clock: manualClock() };
   return {
     run: (command: DatabaseCommand): Promise<CommandOutcome> => runCommand(context, command, options),

@@ -6,12 +6,15 @@ import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { type CompactionReport, INHERITED_JOB } from '../../../protocol/compaction.ts';
 import type { CommandOf, CommandOutcome, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { abortable, bounded, systemClock } from '../../../system/clock.ts';
+import { retry } from '../../../system/retry.ts';
+import type { WorkGroup } from '../../../system/work.ts';
 import { done } from '../../core/database/commandContext.ts';
 import { dropClient, endpointOf, internalLogin, openClient, refusal } from '../../core/database/mongo.ts';
 import { refusedHere } from '../commands/localRefusals.ts';
 import { compactMember, type Job, killCompaction, runningCommands } from './compact.ts';
 
 interface Options {
+  readonly jobs: WorkGroup;
   readonly servingConfig: () => MemberGoalConfig | null;
   readonly dataPath: () => string;
   readonly changed: () => void;
@@ -27,10 +30,12 @@ export class MemberCompaction {
   readonly #options: Options;
   #report: CompactionReport | undefined;
   #stopped = new AbortController();
-  #hasLooked = false;
+  /** The search for the command of an earlier agent. It is repeated until the server has answered. */
+  looked: Promise<void> | undefined;
 
   constructor(options: Options) {
     this.#options = options;
+    options.jobs.signal.addEventListener('abort', () => this.stop());
   }
 
   get facts(): { readonly compaction?: CompactionReport } {
@@ -43,22 +48,38 @@ export class MemberCompaction {
     if (config === null) return refusedHere('MemberNotRunning', 'the member is not running', 'transient');
     if (this.#report?.state === 'running')
       return refusedHere('OperationPending', 'another compaction is still running', 'transient');
+    this.#options.jobs.signal.throwIfAborted();
     this.#stopped = new AbortController();
-    void this.#run(command, config, (job) => compactMember({ ...job, command }));
+    this.#options.jobs.start('compaction', () =>
+      this.#run(command, config, (job) => compactMember({ ...job, command })),
+    );
     return done();
   }
 
-  /** Stops the command of an agent that was killed, and reports it until it has ended. Never rejects. */
-  async inherit(observer: MongoClient): Promise<void> {
-    if (this.#hasLooked) return;
-    this.#hasLooked = true;
-    const running = await runningCommands(observer).catch(() => []);
+  /** Stops the command of an agent that was killed, and reports it until it has ended. */
+  inherit(observer: MongoClient): void {
+    this.looked ??= this.#inherit(observer).catch(() => {
+      this.looked = undefined;
+    });
+  }
+
+  async #inherit(observer: MongoClient): Promise<void> {
+    const running = await runningCommands(observer);
     const config = this.#options.servingConfig();
     if (running.length === 0 || config === null || this.#report !== undefined) return;
     this.stop();
-    await this.#run({ id: INHERITED_JOB, forMillis: 0 }, config, async ({ signal }) =>
-      signal.throwIfAborted(),
+    this.#options.jobs.start('compaction', () =>
+      this.#run({ id: INHERITED_JOB, forMillis: 0 }, config, async ({ signal }) => signal.throwIfAborted()),
     );
+  }
+
+  /** Kills the job's commands, and returns whether there were any. A failed request does not show that they have ended. */
+  #kill(client: MongoClient): Promise<boolean> {
+    const isTemporary = (): boolean => this.#options.servingConfig() !== null;
+    const killing = retry({ limit: STOPS_WITHIN, pause: KILL_INTERVAL, isTemporary }, async () =>
+      killCompaction(await client.connect()),
+    );
+    return bounded(systemClock, killing, STOPS_WITHIN).catch(() => false);
   }
 
   stop(): CommandOutcome {
@@ -115,8 +136,7 @@ export class MemberCompaction {
         ? { state: this.#stopped.signal.aborted ? 'stopped' : 'expired' }
         : { state: 'failed', message: `${report.message}: ${refusal(failure).message}` };
       // The job keeps its maintenance lock for as long as the server shows its command.
-      while (await bounded(systemClock, killCompaction(client), STOPS_WITHIN).catch(() => false))
-        await sleep(KILL_INTERVAL, undefined, { ref: false });
+      while (await this.#kill(client)) await sleep(KILL_INTERVAL, undefined, { ref: false });
       update(outcome);
     } finally {
       clearInterval(killing);

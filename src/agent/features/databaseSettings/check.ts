@@ -12,6 +12,8 @@ import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../base
 import { codeOf } from '../../../driver/command.ts';
 import type { ListedShard, RestoreCheck } from '../../../protocol/databaseSettings.ts';
 import type { CommandOutcome, DatabaseCommand, MemberRole } from '../../../protocol/goalConfig.ts';
+import { abortable } from '../../../system/clock.ts';
+import { PolledWork, type WorkGroup } from '../../../system/work.ts';
 import { type CommandContext, done } from '../../core/database/commandContext.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../../core/database/mongo.ts';
 import { configDifferences } from './commands.ts';
@@ -177,28 +179,23 @@ async function check(client: MongoClient, role: MemberRole, command: Command): P
   return { ...result, differences: [...differences, ...result.differences] };
 }
 
-/** By member. The check of a large cluster's metadata outlasts a command, so a repeated command joins it. */
-const running = new Map<string, { readonly requestId: string; readonly result: Promise<RestoreCheck> }>();
+/** The check of a large cluster's metadata outlasts a command, so a repeated command joins it. */
+export class RestoreChecks {
+  readonly #checks: PolledWork<RestoreCheck>;
 
-export async function checkRestore(
-  { config: member }: CommandContext,
-  command: Command,
-): Promise<CommandOutcome> {
-  const key = `${member.clusterUid}/${member.member}`;
-  let entry = running.get(key);
-  if (entry?.requestId !== command.requestId) {
-    const client = openClient(endpointOf(member), command.as ?? internalLogin(member));
-    const watchdog = setTimeout(() => dropClient(client), METADATA_LIMIT + MINUTE).unref();
-    const result = check(client, member.role, command).finally(() => {
-      clearTimeout(watchdog);
-      dropClient(client);
-    });
-    entry = { requestId: command.requestId, result };
-    running.set(key, entry);
+  constructor(jobs: WorkGroup) {
+    this.#checks = new PolledWork(jobs, 'restore check');
   }
-  const ended = Promise.allSettled([entry.result]);
-  if (!(await Promise.race([ended, sleep(REPLY_WITHIN, false, { ref: false })])))
-    return done({ ...PASSED, pending: true });
-  running.delete(key);
-  return done(await entry.result);
+
+  async poll({ config: member }: CommandContext, command: Command): Promise<CommandOutcome> {
+    const result = await this.#checks.poll(command.requestId, REPLY_WITHIN, (signal) => {
+      const client = openClient(endpointOf(member), command.as ?? internalLogin(member));
+      const watchdog = setTimeout(() => dropClient(client), METADATA_LIMIT + MINUTE).unref();
+      return abortable(check(client, member.role, command), signal).finally(() => {
+        clearTimeout(watchdog);
+        dropClient(client);
+      });
+    });
+    return done(result ?? { ...PASSED, pending: true });
+  }
 }

@@ -10,6 +10,7 @@ import { quiet } from '../../../../test/support/channel/facts.ts';
 import type { HostOperation } from '../../../channel/agents.ts';
 import type { OperationFacts } from '../../../protocol/facts.ts';
 import { PUBLIC, readJson, writeJson } from '../../../system/files.ts';
+import { WorkGroup } from '../../../system/work.ts';
 import { openExecutables } from '../../core/host/executables.ts';
 import { Inventory } from '../../core/host/inventory.ts';
 import { usedBytes } from '../../core/host/space.ts';
@@ -29,6 +30,7 @@ function host(options: Partial<OperationsOptions> = {}) {
   const inventory = new Inventory(layout, 'host-a');
   const seen: string[] = [];
   const operations = new Operations({
+    work: new WorkGroup(console),
     host: 'host-a',
     journal: openJournal(layout),
     inventory,

@@ -15,6 +15,7 @@ import type { ServiceSpec } from '../../../protocol/goalConfig.ts';
 import type { Preservation } from '../../../protocol/integrity.ts';
 import { isEmpty } from '../../../system/files.ts';
 import { listenerFor, portsInUse } from '../../../system/procfs.ts';
+import type { WorkGroup } from '../../../system/work.ts';
 import type { Executables } from '../../core/host/executables.ts';
 import {
   type Inventory,
@@ -41,6 +42,7 @@ const LOCAL_SYSTEM = {
 export interface OperationsOptions {
   /** Name of this host. */
   readonly host: string;
+  readonly work: WorkGroup;
   readonly journal: OperationJournal;
   readonly inventory: Omit<
     Inventory,
@@ -82,7 +84,7 @@ export class Operations {
     this.#journal = options.journal;
     this.#system = options.system ?? LOCAL_SYSTEM;
     // Operations are idempotent, so one whose result was not written can run again after a restart.
-    this.#runner = new JobRunner(options.journal, {
+    this.#runner = new JobRunner(options.work, options.journal, {
       isFinished: ({ facts }) => facts.kind !== 'running',
       afterRestart: 'resume',
       repeats: () => false,
@@ -99,6 +101,7 @@ export class Operations {
   /** Journals the operation and begins it; one that is known by its id is only begun once, however it ended. */
   start(operation: HostOperation): void {
     if (!this.#runner.accepts(operation.id)) return;
+    this.#options.work.signal.throwIfAborted();
     const entry: Entry = {
       operation,
       facts: { kind: 'running', detail: operation.kind },
@@ -114,7 +117,7 @@ export class Operations {
     return this.#journal.entries.get(id)?.facts ?? { kind: 'unknown' };
   }
 
-  /** Resolves when nothing is under way; for tests and an orderly stop. */
+  /** Resolves when nothing is under way. */
   async settled(): Promise<void> {
     await this.#runner.settled();
   }
@@ -122,10 +125,12 @@ export class Operations {
   async #run(entry: Entry): Promise<void> {
     const { id, kind } = entry.operation;
     let { facts } = entry;
-    await this.#runner.run(id, async () => {
+    await this.#runner.run(id, async ({ signal }) => {
       try {
         facts = { kind: 'succeeded', result: await this.#carryOut(entry) };
       } catch (failure) {
+        // The next agent resumes an operation that the shutdown has interrupted.
+        if (signal.aborted) return null;
         const { code, message } = asBelayError(failure);
         facts = { kind: 'failed', code, message };
       }

@@ -8,6 +8,7 @@ import { owner, spec } from '../../../../test/support/agent/service.ts';
 import { manualClock } from '../../../../test/support/channel/clock.ts';
 import { quiet } from '../../../../test/support/channel/facts.ts';
 import type { HostOperation } from '../../../channel/agents.ts';
+import { WorkGroup } from '../../../system/work.ts';
 import { openExecutables } from '../../core/host/executables.ts';
 import { Inventory } from '../../core/host/inventory.ts';
 import { openLayout } from '../../core/layout.ts';
@@ -37,6 +38,7 @@ function host() {
   const inventory = new Inventory(layout, 'host-a');
   const executables = { ...openExecutables(join(box.path, 'bin'), ''), find: async () => '/opt/mongod' };
   const operations = new Operations({
+    work: new WorkGroup(console),
     host: 'host-a',
     journal: openJournal(layout),
     inventory,

@@ -18,6 +18,7 @@ import type {
 import type { MigrationProgress } from '../../../protocol/migrationProgress.ts';
 import { abortable } from '../../../system/clock.ts';
 import { watchMemory } from '../../../system/memoryBudget.ts';
+import type { WorkGroup } from '../../../system/work.ts';
 import { dropClient } from '../../core/database/mongo.ts';
 import { CutoverRequest } from './cutoverRequest.ts';
 import { Target, tlsOptions } from './target.ts';
@@ -27,6 +28,7 @@ import { copyTask, watchTask } from './tasks.ts';
 const REPORT_INTERVAL: Millis = 2 * SECOND;
 
 export interface JobOptions {
+  readonly jobs: WorkGroup;
   readonly config: () => MemberGoalConfig | null;
   readonly changed: () => void;
   readonly log: Log;
@@ -74,7 +76,8 @@ export class RunningJob {
   }
 
   /** Never rejects. */
-  async run(config: MemberGoalConfig): Promise<void> {
+  async run(config: MemberGoalConfig, stopped: AbortSignal): Promise<void> {
+    stopped.addEventListener('abort', () => this.abort('the agent was stopped'));
     const { signal } = this.#abort;
     const stopMemoryWatch = watchMemory((reason) => this.abort(reason));
     const timer = setInterval(() => this.#tick(config), REPORT_INTERVAL).unref();

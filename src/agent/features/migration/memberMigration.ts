@@ -21,18 +21,20 @@ export class MemberMigration {
 
   run(command: MigrationCommand): CommandOutcome {
     if (command.kind === 'stopMigration') {
-      this.stop();
+      this.#stop();
       this.#options.changed();
       return done();
     }
+    this.#options.jobs.signal.throwIfAborted();
     const config = this.#options.config();
     if (config === null)
       return refusedHere('MemberNotRunning', 'the member has no configuration', 'transient');
     const { id, state } = this.#job?.report ?? {};
     if (id !== command.job.id || state === 'failed') {
-      this.stop();
-      this.#job = new RunningJob(this.#options, command.job);
-      void this.#job.run(config);
+      this.#stop();
+      const job = new RunningJob(this.#options, command.job);
+      this.#job = job;
+      this.#options.jobs.start('migration', (signal) => job.run(config, signal));
     }
     this.#job?.steer(command.controls);
     this.#options.changed();
@@ -40,7 +42,7 @@ export class MemberMigration {
   }
 
   /** The next job does not wait for this one, because it drops this one's user. */
-  stop(): void {
+  #stop(): void {
     this.#job?.abort('the job was stopped');
     this.#job = null;
   }

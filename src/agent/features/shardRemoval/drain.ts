@@ -6,6 +6,8 @@ import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { within } from '../../../base/within.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { DrainFacts, Move, ShardRemovalCommand } from '../../../protocol/shardRemoval.ts';
+import { abortable } from '../../../system/clock.ts';
+import type { WorkGroup } from '../../../system/work.ts';
 import { ClusterReader } from '../../core/database/clusterReader.ts';
 import { done } from '../../core/database/commandContext.ts';
 import { dropClient, endpointOf, openClient, refusal } from '../../core/database/mongo.ts';
@@ -26,6 +28,7 @@ interface Inspection {
 }
 
 export class ShardDrain {
+  readonly #jobs: WorkGroup;
   readonly #clock: Clock;
   readonly #config: () => MemberGoalConfig | null;
   readonly #measurements: Measurements;
@@ -34,7 +37,8 @@ export class ShardDrain {
   #failure: { move: Move; message: string; count: number; at: Millis } | undefined;
 
   /** `config` is null unless the member's own process listens on its port. */
-  constructor(clock: Clock, config: () => MemberGoalConfig | null) {
+  constructor(jobs: WorkGroup, clock: Clock, config: () => MemberGoalConfig | null) {
+    this.#jobs = jobs;
     this.#clock = clock;
     this.#config = config;
     this.#measurements = new Measurements(clock);
@@ -66,9 +70,9 @@ export class ShardDrain {
       move.command === 'movePrimary' ? { to, writeConcern: { w: 'majority' } } : { toShard: to };
     const count = this.#failure?.move.name === move.name ? this.#failure.count + 1 : 1;
     [this.#moving, this.#failure] = [move, undefined];
-    void client
-      .db('admin')
-      .command({ [move.command]: move.name, ...options })
+    const command = { [move.command]: move.name, ...options };
+    void this.#jobs
+      .run(move.command, (signal) => abortable(client.db('admin').command(command), signal))
       .catch((error) => {
         this.#failure = { move, message: refusal(error).message.slice(0, 500), count, at: this.#clock.now() };
         // The collection may have been dropped since it was listed.
@@ -94,7 +98,10 @@ export class ShardDrain {
     if (last !== undefined && start < last.expiresAt) return last;
     const cluster = new ClusterReader(this.#running());
     this.#measurements.expire();
-    const facts = inspectShards(cluster, shards, this.#measurements)
+    const facts = this.#jobs
+      .run('inspection of shards', (signal) =>
+        abortable(inspectShards(cluster, shards, this.#measurements), signal),
+      )
       .catch((error) => Promise.reject(new BelayError('Refused', refusal(error).message, { retry: 'later' })))
       .finally(() => {
         cluster.close();

@@ -8,7 +8,7 @@ import { Secret } from '../../../base/secret.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { makeLog } from '../../../security/log.ts';
-import { surviveFullDisk } from './lifetime.ts';
+import { startedBefore, surviveFullDisk, untilContainerStops } from './lifetime.ts';
 
 const log = makeLog({ level: 'info' });
 
@@ -24,7 +24,8 @@ try {
   const dataDir = variable('BELAY_DATA_DIR');
   const container = { serviceId: variable('BELAY_SERVICE_ID'), volumeId: variable('BELAY_VOLUME_ID') };
   takeOverVolume(dataDir, container.serviceId);
-  const agent = await surviveFullDisk(log, () =>
+  const stopped = untilContainerStops();
+  const starting = surviveFullDisk(log, () =>
     runAgent({
       dataDir,
       container,
@@ -38,12 +39,10 @@ try {
       log,
     }),
   );
+  const agent = await startedBefore(stopped, starting);
   writeFileSync(variable('BELAY_READY_FILE'), String(process.pid));
-  // The agent's own timers do not keep the process alive while it is disconnected.
-  setInterval(() => {}, 60_000);
-  await new Promise((resolve) => process.on('SIGTERM', resolve).on('SIGINT', resolve));
-  await agent.stopMembers();
-  await agent.close({ stopMembers: true });
+  await stopped;
+  await agent.close('container');
   process.exit(0);
 } catch (failure) {
   const { code, message } = asBelayError(failure);

@@ -3,10 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError, isDiskFull } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { bounded, systemClock } from '../../../system/clock.ts';
 import { EXIT } from '../../core/exit.ts';
 
 /** Below the 90 s after which systemd kills a service. */
-const SHUTDOWN_LIMIT: Millis = MINUTE;
+export const SHUTDOWN_LIMIT: Millis = MINUTE;
 /** Time for the log to be written and for connections to close. */
 const EXIT_GRACE: Millis = 5 * SECOND;
 
@@ -46,6 +47,25 @@ export function untilSignal(): { readonly stopped: Promise<void>; readonly relea
   process.once('SIGINT', stop).once('SIGTERM', stop);
   return { stopped, release };
 }
+
+/** For a container's main process. Resolves at the first SIGINT or SIGTERM, and a repeated one does not interrupt the shutdown of mongod. */
+export function untilContainerStops(): Promise<void> {
+  // Time limits do not keep the process alive.
+  setInterval(() => {}, MINUTE);
+  // restic tests the owner of a lock with SIGHUP, and after a restart this process or a thread of it may have that id.
+  process.on('SIGHUP', () => {});
+  return new Promise((resolve) => process.on('SIGTERM', () => resolve()).on('SIGINT', () => resolve()));
+}
+
+/** Work that the shutdown has given up must not hold a container for its grace period. The delay lets an error be printed. */
+export const exitSoon = (): void => void setTimeout(() => process.exit(), 100);
+
+/** How long a start may continue after a signal. */
+const START_GRACE: Millis = 10 * SECOND;
+
+/** Members may run before the start has ended, and need an orderly stop. But a start that waits for disk space must not outlast a signal. */
+export const startedBefore = <T>(stopped: Promise<void>, starting: Promise<T>): Promise<T> =>
+  Promise.race([starting, stopped.then(() => bounded(systemClock, starting, START_GRACE))]);
 
 const RETRY: Millis = 3 * SECOND;
 

@@ -2,7 +2,7 @@
 import type { PodAgentOptions } from '../../../agent/pod/podAgent.ts';
 import { usage } from '../../../base/error.ts';
 import type { InstallFlags } from '../../../install/settings.ts';
-import { surviveFullDisk } from './lifetime.ts';
+import { exitSoon, startedBefore, surviveFullDisk, untilContainerStops } from './lifetime.ts';
 
 type Flags = InstallFlags &
   Omit<PodAgentOptions, 'dataDir' | 'log'> & {
@@ -15,8 +15,10 @@ export async function podAgent(flags: Flags): Promise<void> {
   const port = Number(flags.probePort);
   if (!/^\d+$/.test(flags.probePort) || port > 65_535)
     throw usage(`--probe-port ${flags.probePort} is not a port number`);
-  // Repeated signals must not interrupt the shutdown of mongod.
-  const stopped = new Promise((resolve) => process.on('SIGTERM', resolve).on('SIGINT', resolve));
+  await runUntil(untilContainerStops(), flags, port).finally(exitSoon);
+}
+
+async function runUntil(stopped: Promise<void>, flags: Flags, port: number): Promise<void> {
   const [{ runPodAgent }, { mongodbInstaller }, { backupInstallers }, { makeLog }] = await Promise.all([
     import('../../../agent/pod/podAgent.ts'),
     import('../../../install/mongodb.ts'),
@@ -29,7 +31,7 @@ export async function podAgent(flags: Flags): Promise<void> {
     process.env,
     flags.static ? undefined : flags.data,
   ] as const;
-  const agent = await surviveFullDisk(log, () =>
+  const starting = surviveFullDisk(log, () =>
     runPodAgent({
       ...flags,
       dataDir: flags.data,
@@ -39,8 +41,7 @@ export async function podAgent(flags: Flags): Promise<void> {
       log,
     }),
   );
+  const agent = await startedBefore(stopped, starting);
   await stopped;
   await agent.close();
-  // The members have stopped. Work that they interrupted must not hold the pod for its whole grace period.
-  process.exit(0);
 }

@@ -2,7 +2,7 @@
 
 import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LocalAgent } from '../../../agent/agent.ts';
+import { MACHINE_STOP_LIMIT } from '../../../agent/agent.ts';
 import {
   type NetworkFlags,
   networkOptions,
@@ -11,7 +11,7 @@ import {
 import { runAgent } from '../../../agent/index.ts';
 import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
-import { type Millis, SECOND } from '../../../base/units.ts';
+import type { Millis } from '../../../base/units.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import type { InstallFlags } from '../../../install/settings.ts';
@@ -19,10 +19,9 @@ import { limitHeapGrowth } from '../../../internals/v8.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { type ServerOptions, startServer } from '../../../server/start.ts';
-import { bounded, systemClock } from '../../../system/clock.ts';
 import { ownVersion } from '../../core/version.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
-import { shutDown, surviveFullDisk, untilSignal } from './lifetime.ts';
+import { SHUTDOWN_LIMIT, shutDown, surviveFullDisk, untilSignal } from './lifetime.ts';
 import {
   type ControlPlaneFlags,
   maintenanceOf,
@@ -91,15 +90,6 @@ export interface AgentFlags extends InstallFlags, NetworkFlags {
 
 /** Two signals that are sent together can reach different threads, so a busy process often sees SIGTERM before SIGUSR2. */
 const SIGNAL_REORDERING: Millis = 200;
-/** Covers the stepdown and the last upload. The service manager waits for a member that takes longer to shut down. */
-const MEMBERS_STOP_LIMIT: Millis = 90 * SECOND;
-
-/** A member archives its last writes only if the agent stops it. The routers stop too, because they would let more writes in. */
-async function stopArchivingMembers(running: LocalAgent): Promise<void> {
-  const members = [...running.members().values()];
-  if (members.some(({ backup }) => backup?.archive !== undefined))
-    await bounded(systemClock, running.stopMembers(), MEMBERS_STOP_LIMIT).catch(() => {});
-}
 
 /** Runs until SIGINT or SIGTERM. Members keep running afterwards, unless SIGUSR2 has announced a shutdown of the machine. */
 export async function agent(options: AgentFlags): Promise<void> {
@@ -129,8 +119,9 @@ export async function agent(options: AgentFlags): Promise<void> {
   );
   await untilSignal().stopped;
   await sleep(SIGNAL_REORDERING);
-  if (isMachineStopping) await stopArchivingMembers(running);
-  await shutDown(running);
+  if (isMachineStopping)
+    await shutDown({ close: () => running.close('machine') }, MACHINE_STOP_LIMIT + SHUTDOWN_LIMIT);
+  else await shutDown(running);
 }
 
 function labelsOf(pairs: readonly string[]): Readonly<Record<string, string>> {

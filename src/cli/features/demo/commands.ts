@@ -298,7 +298,7 @@ async function cleanUp(local: Local | null, scratch: string, terminal: Terminal,
       terminal.err(`  deletion did not finish (${(error as Error).message}); stopping the processes`);
     }
     // A member is left if its deletion failed, or if its database was still being created.
-    await local.agent.close({ stopMembers: true });
+    await local.agent.close('removal');
     await local.server.close();
   }
   rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });

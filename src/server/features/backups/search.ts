@@ -30,7 +30,6 @@ import { MAX_FOUND_WRITES, type SearchQuery, type SearchResult } from '../../../
 import type { ApiDeps } from '../../deps.ts';
 import { swapsOf } from '../../objects/scene.ts';
 import { type FoundWrite, isPartOf, reportRows, swapRows } from './searchRows.ts';
-import { LOCAL_ACCESS } from './storageAccess.ts';
 
 const DEFAULT_PERIOD: Millis = HOUR;
 /** A request begins no further range after this time. */
@@ -42,14 +41,14 @@ type Period = Pick<SearchQuery, 'since' | 'until'>;
 type Wanted = { readonly [Key in keyof Period]: Millis | undefined };
 
 async function searchRange(
-  { store, secrets, agents }: ApiDeps,
+  { store, secrets, agents, localAccess }: ApiDeps,
   database: StoredObject<'MongoDB'> | null,
   { from, snapshots }: Range,
   query: Filter & Period,
 ): Promise<SearchResult> {
   const [{ object, status }] = snapshots;
   const { storage: name = '', prefix = '', source, continuous = false } = status;
-  const storages = new Storages(store, new UserSecrets(secrets), agents, LOCAL_ACCESS);
+  const storages = new Storages(store, new UserSecrets(secrets), agents, localAccess);
   const { storage, password } = await storages.resolveRepository(object.metadata.namespace, name, prefix);
   const replicaSets = source?.replicaSets.map((set) => set.name) ?? [];
   const command = {

@@ -32,7 +32,6 @@ import type { ApiDeps } from '../../deps.ts';
 import { backupsOn } from '../../objects/backups.ts';
 import { getObject } from '../../objects/objects.ts';
 import { presentObject } from '../../objects/present.ts';
-import { LOCAL_ACCESS } from './storageAccess.ts';
 
 export const LIST_LIMIT: Millis = 4 * MINUTE;
 
@@ -75,12 +74,12 @@ export async function scan(
 }
 
 export async function listStorage(
-  { store, secrets, agents }: ApiDeps,
+  { store, secrets, agents, localAccess }: ApiDeps,
   object: StoredObject<'BackupStorage'>,
 ): Promise<readonly StoredBackups[]> {
   const { metadata } = object;
   const { namespace, name } = metadata;
-  const storages = new Storages(store, new UserSecrets(secrets), agents, LOCAL_ACCESS);
+  const storages = new Storages(store, new UserSecrets(secrets), agents, localAccess);
   const storage = await storages.resolve(namespace, name, '');
   const { items } = await store.list({ kind: 'MongoDB', namespace });
   const databases = items.filter((database) => storageNamesOf(database).includes(name));

@@ -1,12 +1,24 @@
 /** Lets the control plane reach a storage while no pod can, as in a new cluster that has only the bucket. */
 
+import type { StorageCommands } from '../../../backup/stored/run.ts';
+import type { Log } from '../../../base/log.ts';
 import { credentialsSecretOf } from '../../../model/kinds/storageTypes.ts';
 import type { LocalAccess } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
+import { WorkGroup } from '../../../system/work.ts';
 import { managerOf } from '../../objects/managed.ts';
 
-export const LOCAL_ACCESS: LocalAccess = {
-  // The control plane's own files and cloud identity are never used.
-  serves: (storage) => managerOf(storage) !== undefined && credentialsSecretOf(storage.spec) !== undefined,
-  run: async (command, timeoutMillis) =>
-    (await import('../../../backup/stored/run.ts')).runStorageCommand(command, timeoutMillis),
-};
+export function openLocalAccess(log: Log): LocalAccess & { close(): Promise<void> } {
+  const work = new WorkGroup(log);
+  let commands: Promise<StorageCommands> | undefined;
+  return {
+    // The control plane's own files and cloud identity are never used.
+    serves: (storage) => managerOf(storage) !== undefined && credentialsSecretOf(storage.spec) !== undefined,
+    run: async (command, timeoutMillis) => {
+      commands ??= import('../../../backup/stored/run.ts').then(
+        ({ StorageCommands }) => new StorageCommands(work),
+      );
+      return (await commands).run(command, timeoutMillis);
+    },
+    close: () => work.stop(),
+  };
+}

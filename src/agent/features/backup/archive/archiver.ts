@@ -21,6 +21,7 @@ import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { ArchiveFacts, ArchiveGoal } from '../../../../protocol/archive.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { abortable, bounded, systemClock } from '../../../../system/clock.ts';
+import type { WorkGroup } from '../../../../system/work.ts';
 import type { MemberStop } from '../method.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { appendNote, ProgressNotes } from './notes.ts';
@@ -65,6 +66,7 @@ export interface Role {
 }
 
 export interface ArchiveMember {
+  readonly work: WorkGroup;
   readonly replicaSet: string;
   readonly sharded: boolean;
   /** Null while the member cannot be read. */
@@ -86,7 +88,7 @@ export class Archiver {
   readonly #writer: ArchiveWriter;
   readonly #notes: ProgressNotes;
   readonly #backlog = new Backlog();
-  readonly #closed = new AbortController();
+  readonly #work: WorkGroup;
   readonly #patience: Millis;
   readonly #loop: Promise<void>;
   #storage: { readonly files: StorageFiles; readonly close: () => void } | null = null;
@@ -103,8 +105,10 @@ export class Archiver {
   constructor(member: ArchiveMember, goal: ArchiveGoal) {
     this.#member = member;
     this.#goal = goal;
+    this.#work = member.work.subgroup();
     this.facts = { location: storageLocation(goal.storage), state: 'starting' };
     this.#housekeeping = new Housekeeping({
+      work: this.#work,
       goal,
       keys: new ArchiveKeys(member.replicaSet, goal.password, (file) => {
         member.log.warn('wrote the missing key file of the oplog archive again', { file });
@@ -118,7 +122,7 @@ export class Archiver {
     this.#writer = this.#housekeeping.writer;
     this.#notes = new ProgressNotes(this.#writer, this.facts.location);
     this.#patience = patienceOf(goal.intervalMillis, Math.random());
-    this.#loop = this.#run();
+    this.#loop = this.#work.run('oplog archive', () => this.#run());
   }
 
   /** Uploads the writes until now, if this member is the one that uploads. */
@@ -151,7 +155,7 @@ export class Archiver {
 
   close(): void {
     this.#stoppedAt ??= performance.now();
-    this.#closed.abort();
+    this.#work.abort();
     this.#housekeeping.stop();
     this.#closeStorage();
   }
@@ -310,7 +314,7 @@ export class Archiver {
     this.#housekeeping.stop();
     this.#closeStorage();
     this.#writer.forgetHistory();
-    this.#housekeeping.copyKey(this.#closed.signal);
+    this.#housekeeping.copyKey();
     if (hasAdvanced || dueSince === null) this.#caughtUp(now);
     else this.#report();
   }
@@ -402,13 +406,10 @@ export class Archiver {
 
   async #open(): Promise<StorageFiles> {
     await requireMarker(this.#goal.storage);
-    this.#closed.signal.throwIfAborted();
+    this.#work.signal.throwIfAborted();
     if (this.#storage === null) {
       const ended = new AbortController();
-      const files = await openStorage(
-        this.#goal.storage,
-        AbortSignal.any([this.#closed.signal, ended.signal]),
-      );
+      const files = await openStorage(this.#goal.storage, AbortSignal.any([this.#work.signal, ended.signal]));
       const close = (): void => {
         ended.abort();
         files.close?.();
@@ -466,7 +467,7 @@ export class Archiver {
       ...(error !== undefined && { error }),
       ...this.#problem,
     };
-    if (this.#closed.signal.aborted || equalValues(facts, this.facts)) return;
+    if (this.#work.signal.aborted || equalValues(facts, this.facts)) return;
     this.facts = facts;
     this.#member.changed();
   }

@@ -9,6 +9,7 @@ import { withStorageProgress } from '../../../../backup/stored/run.ts';
 import type { Log } from '../../../../base/log.ts';
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import type { ArchiveGoal } from '../../../../protocol/archive.ts';
+import type { WorkGroup } from '../../../../system/work.ts';
 
 /** A merge joins at most this many intervals. */
 const MERGED_INTERVALS = 90;
@@ -18,6 +19,7 @@ const SEGMENTS_PER_PASS_INTERVAL = 10_000;
 const SLOW_LISTING: Millis = MINUTE;
 
 interface Options {
+  readonly work: WorkGroup;
   readonly goal: ArchiveGoal;
   readonly keys: ArchiveKeys;
   readonly log: Log;
@@ -69,8 +71,9 @@ export class Housekeeping {
     const needsListing = !this.writer.isComplete || this.#failure !== null || this.#isListingRequested;
     if (this.#running !== null || !(merges || needsListing)) return;
     this.#isListingRequested = false;
-    this.#running = { abort: new AbortController(), since: now };
-    void this.#run(merges, this.#running.abort.signal);
+    const abort = new AbortController();
+    this.#running = { abort, since: now };
+    this.#options.work.start('listing of the archive', () => this.#run(merges, abort.signal));
   }
 
   /** Makes a listing due, because the storage may have lost files. */
@@ -79,14 +82,18 @@ export class Housekeeping {
   }
 
   /** A standby reads the key file once. If it is damaged and the uploader leaves, nothing else could open the archive. */
-  copyKey(closed: AbortSignal): void {
-    const { goal, keys } = this.#options;
+  copyKey(): void {
+    const { goal, keys, work } = this.#options;
     const id = this.writer.tip?.keyId;
     if (id === undefined || id === this.#copiedKeyId) return;
     this.#copiedKeyId = id;
-    withStorageProgress(goal.storage, closed, (files) => keys.keepCopy(files, id)).catch(() => {
-      this.#copiedKeyId = undefined;
-    });
+    work
+      .run('copy of the archive key', (signal) =>
+        withStorageProgress(goal.storage, signal, (files) => keys.keepCopy(files, id)),
+      )
+      .catch(() => {
+        this.#copiedKeyId = undefined;
+      });
   }
 
   /** Interrupts the work, and closes its connection. */

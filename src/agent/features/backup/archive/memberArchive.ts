@@ -30,7 +30,7 @@ import { DEFAULT_QUIESCE, quiesceMillis } from '../../../core/process/quiesce.ts
 import type { BackupMember, BackupMethod, Convergence, MemberStop } from '../method.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
 import { SharedReads } from './sharedReads.ts';
-import { type Delays, stopWrites, stopWritesAtOnce } from './stopWrites.ts';
+import { answers, type Delays, stopWrites, stopWritesAtOnce } from './stopWrites.ts';
 
 interface RunningArchive {
   /** Absent once the archiver has been told to finish. */
@@ -146,6 +146,8 @@ async function archiveLastWrites(archivers: readonly Archiver[], stop: MemberSto
   if (waiting.length === 0) return;
   const client = openClient(endpointOf(stop.config), internalLogin(stop.config));
   try {
+    // The repair of an unresponsive member must not wait. A terminating pod does wait, because its volume may be deleted with it.
+    if (stop.isSilent && !stop.uncoordinated && !(await answers(client))) return;
     const stopped = await (stop.switchesData ? stopWritesAtOnce(client) : stopWrites(client, delaysOf(stop)));
     if (stopped !== null)
       await Promise.all(waiting.map((archiver) => archiver.uploadBeforeStop(client, stopped)));

@@ -10,6 +10,7 @@ import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
 import { succeeds } from '../../../../base/attempt.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { isTemporaryCode } from '../../../../driver/errorCodes.ts';
+import { abortable } from '../../../../system/clock.ts';
 import { retry } from '../../../../system/retry.ts';
 import { appendNote } from './notes.ts';
 import { position } from './source.ts';
@@ -21,6 +22,7 @@ const FORCED_CATCH_UP_SECONDS = 2;
 const COMMAND_LIMIT: Millis = 5 * SECOND;
 /** How long to wait for a member that has not answered a command in time. */
 const STALL_LIMIT: Millis = 15 * SECOND;
+const PROMPT_ANSWER: Millis = 2 * SECOND;
 /** A member cannot be frozen while it stands for election. */
 const ATTEMPTS = 10;
 const ATTEMPT_PAUSE: Millis = 300;
@@ -46,10 +48,17 @@ const mayPass = (error: unknown): boolean =>
   !(error instanceof MongoServerError) || isTemporaryCode(error.code);
 
 /** Connects explicitly, because the driver does not do so again after its first attempt has failed. */
-const readStatus = (client: MongoClient): Promise<Document> =>
-  retry({ limit: STALL_LIMIT, pause: ATTEMPT_PAUSE, isTemporary: mayPass }, async () =>
-    run(await client.connect(), { replSetGetStatus: 1 }),
+const readStatus = (client: MongoClient, signal?: AbortSignal): Promise<Document> =>
+  retry(
+    { limit: STALL_LIMIT, pause: ATTEMPT_PAUSE, isTemporary: mayPass, ...(signal && { signal }) },
+    async () => run(await client.connect(), { replSetGetStatus: 1 }),
   );
+
+/** Whether a member answers promptly, although the agent's monitoring connection is down. */
+export const answers = (client: MongoClient): Promise<boolean> => {
+  const signal = AbortSignal.timeout(PROMPT_ANSWER);
+  return succeeds(abortable(readStatus(client, signal), signal));
+};
 
 const hasMemberIn = (status: Document, state: number): boolean =>
   status['members'].some((member: Document) => !member['self'] && member['state'] === state);

@@ -7,6 +7,7 @@ import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { BackupFacts } from '../../../../protocol/backups.ts';
 import type { ComparisonFacts } from '../../../../protocol/comparison.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
+import { abortable } from '../../../../system/clock.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../../../core/database/mongo.ts';
 import type { BackupMember, BackupMethod, Convergence, Session } from '../method.ts';
 import { compareWithStorage, type Differences } from './compare.ts';
@@ -44,8 +45,9 @@ export class MemberComparison implements BackupMethod {
     const subject = this.#subject(session);
     if (subject !== null && this.#runOf(subject) === undefined) {
       this.forget();
-      this.#run = { subject, abort: new AbortController(), facts: pending(subject) };
-      void this.#repeatUntilDone(this.#run, session);
+      const run = { subject, abort: new AbortController(), facts: pending(subject) };
+      this.#run = run;
+      this.#member.jobs.start('comparison', () => this.#repeatUntilDone(run, session));
     }
     return 'reached';
   }
@@ -77,13 +79,19 @@ export class MemberComparison implements BackupMethod {
     const signal = AbortSignal.any([run.abort.signal, session.signal]);
     for (let attempt = 1; !signal.aborted; attempt++) {
       try {
-        run.facts = { location, state: 'done', ...(await this.#compare(run, session, signal)) };
+        run.facts = {
+          location,
+          state: 'done',
+          ...(await abortable(this.#compare(run, session, signal), signal)),
+        };
         return this.#member.changed();
       } catch (failure) {
         const error = session.queue.redactor.message(asBelayError(failure).message);
         if (attempt > 1) run.facts = { location, state: 'failed', error };
       }
-      await sleep(backoff(attempt, FIRST_RETRY, LONGEST_RETRY), undefined, { ref: false });
+      await sleep(backoff(attempt, FIRST_RETRY, LONGEST_RETRY), undefined, { signal, ref: false }).catch(
+        () => {},
+      );
     }
   }
 

@@ -37,7 +37,10 @@ export class MemberPbm implements BackupMethod {
     if (this.#ownsMongod) return;
     if (this.#keptConfig.exists) {
       const abort = new AbortController();
-      this.#puttingBack = { abort, ended: this.#putConfigBack(abort.signal) };
+      const ended = this.#member.jobs.run('putting the configuration back', () =>
+        this.#putConfigBack(abort.signal),
+      );
+      this.#puttingBack = { abort, ended };
     } else if (ownedMongod) this.#member.released();
   }
 

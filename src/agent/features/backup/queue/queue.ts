@@ -5,6 +5,7 @@ import { Redactor } from '../../../../base/redact.ts';
 import { decode, reveal } from '../../../../channel/wire.ts';
 import { type BackupJob, type BackupJobReport, backupJob } from '../../../../protocol/backups.ts';
 import type { SnapshotProgress } from '../../../../protocol/snapshot.ts';
+import type { WorkGroup } from '../../../../system/work.ts';
 import { JobRunner } from '../../../jobs/runner.ts';
 import { digestOf, type JobStore, jobStore } from '../../../jobs/store.ts';
 
@@ -28,6 +29,7 @@ export interface QueuedJob {
 export type JobResult = Pick<BackupJobReport, 'state' | 'message' | 'backup' | 'settings' | 'cause'>;
 
 interface Options {
+  readonly work: WorkGroup;
   readonly directory: string;
   readonly execute: (context: QueuedJob, job: BackupJob) => Promise<JobResult>;
   readonly changed: () => void;
@@ -44,7 +46,7 @@ export class BackupQueue {
     this.#options = options;
     this.#journal = backupJournal(options.directory);
     // A restore must never run twice, so a result counts only once it is on disk.
-    this.#runner = new JobRunner(this.#journal, {
+    this.#runner = new JobRunner(options.work, this.#journal, {
       isFinished: ({ job }) => job === null,
       afterRestart: 'resume',
       repeats: () => false,

@@ -4,7 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { asBelayError, usage } from '../../../../base/error.ts';
 import type { Log } from '../../../../base/log.ts';
-import { type Bytes, formatBytes, MINUTE } from '../../../../base/units.ts';
+import { type Bytes, formatBytes } from '../../../../base/units.ts';
 import { limitHeapGrowth } from '../../../../internals/v8.ts';
 import { DEFAULT_PORT, type SourceDocument } from '../../../../model/index.ts';
 import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
@@ -13,6 +13,7 @@ import { bounded, systemClock } from '../../../../system/clock.ts';
 import { memoryLimit } from '../../../../system/memory.ts';
 import type { Io } from '../../../core/io.ts';
 import { type Terminal, terminalOf } from '../../../core/output.ts';
+import { exitSoon, startedBefore, untilContainerStops } from '../lifetime.ts';
 import { adminContext, applyStartupFiles, ofKind } from '../startupFile/apply.ts';
 import { type Local, lockDataDirectory, openLocal, type UpOptions } from '../up.ts';
 import { buildsIn, keepBuilds, membersIn, reviewBuilds } from './builds.ts';
@@ -69,28 +70,19 @@ export async function runContainer(options: UpOptions, io: Io): Promise<void> {
     const { healthy, message } = await (signal.aborted ? failing('stopping') : container.health)();
     return withFullVolume({ healthy, message }, dataDir);
   });
-  // A closed log must not end the process, nor a repeated signal interrupt the shutdown.
+  // A closed log must not end the process.
   io.outliveOutput?.();
-  const stopped = new Promise<void>((resolve) =>
-    process.on('SIGTERM', () => resolve()).on('SIGINT', () => resolve()),
-  );
+  const stopped = untilContainerStops();
   void stopped.then(() => stopping.abort());
-  // restic tests the owner of a lock with SIGHUP, and after a restart this process or a thread of it may have that id.
-  process.on('SIGHUP', () => {});
-  // Time limits do not keep the process alive.
-  setInterval(() => {}, MINUTE);
   let local: Local | undefined;
   try {
-    const starting = start(container);
-    // Startup waits for space on a full disk, which must not outlast a signal.
-    local = await Promise.race([starting, stopped.then(() => bounded(systemClock, starting, CLOSE_LIMIT))]);
+    local = await startedBefore(stopped, start(container));
     if (options.binDir === undefined) void keepBuilds(agentDir, io, terminal, signal);
     await Promise.race([stopped, serve(container, local).then(() => stopped)]);
   } finally {
     stopping.abort();
     if (local !== undefined) await stop(container, local);
-    // Work that the stop has interrupted must not hold the container for its grace period.
-    setTimeout(() => process.exit(), STOP_POLL);
+    exitSoon();
   }
 }
 
@@ -209,9 +201,7 @@ async function applyAtStart(container: Container, local: Local): Promise<readonl
  */
 async function stop({ io, terminal }: Container, { agent, server }: Local): Promise<void> {
   terminal.out('stopping: archiving the last writes and shutting MongoDB down');
-  // A step that was in flight may have added a member meanwhile.
-  const agentClosed = agent.stopMembers().then(() => agent.close({ stopMembers: true }));
-  const closed = Promise.all([server.close(), agentClosed]).catch((failure) =>
+  const closed = Promise.all([server.close(), agent.close('container')]).catch((failure) =>
     terminal.err(`warning: ${asBelayError(failure).message}`),
   );
   const isRunning = (): boolean => [...agent.members().values()].some(({ process }) => 'pid' in process);

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { runStorageCommand } from '../../../../../backup/stored/run.ts';
+import { runStorageCommand } from '../../../../../../test/support/storageCommands.ts';
 import type { Informer } from '../../../../../engine/informer.ts';
 import { FEATURES } from '../../../../../protocol/features.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { runStorageCommand } from '../../../../../backup/stored/run.ts';
+import { runStorageCommand } from '../../../../../../test/support/storageCommands.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import type { StorageTarget } from '../../../../../protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
