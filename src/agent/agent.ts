@@ -216,7 +216,7 @@ class Agent implements LocalAgent {
         prepareVolumeDeletion(this.#layout.volume(id), owner, preservation, this.#clock.now()).finally(() =>
           this.#refreshHost(),
         ),
-      refusePrimary: async (serviceId) => this.#members.get(serviceId)?.refusePrimary(),
+      check: async (serviceId, precondition) => this.#members.get(serviceId)?.check(precondition),
       changed: (id, clusterUid, facts) => this.#connection?.operationChanged(id, clusterUid, facts),
     });
   }
@@ -331,9 +331,10 @@ class Agent implements LocalAgent {
       inspectExternal: (request) => external.inspect(request),
       runExternal: (request, timeoutMillis, signal) => external.run(request, timeoutMillis, signal),
       preflight: (inputs) => preflights.ask(inputs),
-      publish: async (serviceId, config, { unlessPrimary = false }) => {
+      publish: async (serviceId, config, precondition, refuseIfExpired) => {
         const member = this.#member(serviceId);
-        if (unlessPrimary) await member.refusePrimary();
+        await member.check(precondition);
+        refuseIfExpired();
         member.publish(config);
       },
       run: async (serviceId, command, options) => this.#member(serviceId).commands.run(command, options),

@@ -9,12 +9,20 @@ import type {
   MemberCommand,
   MemberGoalConfig,
 } from '../protocol/goalConfig.ts';
-import type { HostOperation, Precondition } from '../protocol/hostOperation.ts';
+import type { HostOperation } from '../protocol/hostOperation.ts';
 import type { MonitorQuery } from '../protocol/monitor.ts';
+import type { Precondition } from '../protocol/precondition.ts';
 import type { StorageCommand, StorageResult } from '../protocol/storageCommands.ts';
 import type { TunnelReply, TunnelRequest } from '../protocol/tunnel.ts';
 
 export type { HostOperation, Precondition };
+
+export interface CommandOptions extends Pick<Precondition, 'serving'> {
+  readonly timeoutMillis: Millis;
+  readonly stepId: string;
+  /** Of a command that starts a job. Another incarnation refuses it with `MemberChanged`. */
+  readonly incarnation?: string;
+}
 
 export interface MemberRef {
   readonly host: string;
@@ -44,7 +52,7 @@ export interface Agents {
   run(
     ref: MemberRef,
     command: MemberCommand,
-    options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly fence: Fence },
+    options: CommandOptions & { readonly fence: Fence },
   ): Promise<CommandOutcome>;
   /** Used by the `hosts` platform. */
   startOperation(host: string, operation: HostOperation, fence: Fence): Promise<void>;

@@ -2,9 +2,10 @@
 
 import { WebSocket } from 'ws';
 import { backoff } from '../base/backoff.ts';
-import { repeat } from '../base/clock.ts';
-import { asBelayError } from '../base/error.ts';
+import { monotonicNow, repeat } from '../base/clock.ts';
+import { asBelayError, BelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
+import type { Fence } from '../engine/store.ts';
 import { object, text } from '../protocol/schema.ts';
 import type { AgentIdentity, ConnectOptions } from './clientOptions.ts';
 import type { MemberItem } from './facts.ts';
@@ -12,6 +13,7 @@ import {
   BACKPRESSURE,
   BACKPRESSURE_RETRY,
   CLOSE,
+  EFFECT_TIMEOUT,
   LOOK_TIMEOUT,
   MAX_MESSAGE,
   PING_INTERVAL,
@@ -65,7 +67,7 @@ export class ControlPlaneLink {
     this.#ws = ws;
     this.#requests = new Requests({
       send: (message) => this.#write(message),
-      answer: (method, params) => this.#answer(decodeAsk(method, params)),
+      answer: (method, params, expiresAt) => this.#answer(decodeAsk(method, params), expiresAt),
       clock: this.#options.clock,
     });
     ws.on('open', () => this.#greet());
@@ -195,25 +197,40 @@ export class ControlPlaneLink {
     }
   }
 
-  async #answer(ask: AgentAsk): Promise<unknown> {
-    const { handlers, fences } = this.#options;
+  async #answer(ask: AgentAsk, expiresAt: Millis | undefined): Promise<unknown> {
+    const { handlers, fences, clock } = this.#options;
+    // A control plane before 0.7.0 sends no expiry.
+    const deadline =
+      expiresAt ?? monotonicNow(clock) + ('timeoutMillis' in ask ? ask.timeoutMillis : EFFECT_TIMEOUT);
+    const refuseIfExpired = (): void => {
+      // The outcome of the step stays unknown, because an earlier request for it may have been carried out.
+      if (monotonicNow(clock) > deadline)
+        throw new BelayError('RequestExpired', 'the request expired before the agent could carry it out', {
+          retry: 'unknown-outcome',
+        });
+    };
+    const pass = <T>(fence: Fence, effect: (signal: AbortSignal) => Promise<T>): Promise<T> =>
+      fences.pass(fence, (signal) => {
+        refuseIfExpired();
+        return effect(signal);
+      });
     switch (ask.method) {
       case 'publish':
-        return fences.pass(ask.fence, () => handlers.publish(ask.serviceId, ask.snapshot, ask.proviso ?? {}));
-      case 'run': {
-        const outcome = await fences.pass(ask.fence, (signal) =>
-          handlers.run(ask.serviceId, ask.command, {
-            timeoutMillis: ask.timeoutMillis,
-            stepId: ask.stepId,
-            signal,
-          }),
+        return pass(ask.fence, () =>
+          handlers.publish(ask.serviceId, ask.snapshot, ask.proviso ?? {}, refuseIfExpired),
         );
-        // Until its new config version is reported, the member would count as about to restart.
-        if (['applySettings', 'reconcileUsers'].includes(ask.command.kind)) this.#flushMember(ask.serviceId);
+      case 'run': {
+        const { method: _, serviceId, command, fence, ...options } = ask;
+        const outcome = await pass(fence, (signal) =>
+          handlers.run(serviceId, command, { ...options, signal, refuseIfExpired }),
+        );
+        // Until its new config version is reported, the member would count as about to restart. A job is reported before it counts as accepted.
+        if (['applySettings', 'reconcileUsers'].includes(command.kind) || ask.incarnation)
+          this.#flushMember(serviceId);
         return outcome;
       }
       case 'startOperation':
-        return fences.pass(ask.fence, () => handlers.startOperation(ask.operation));
+        return pass(ask.fence, () => handlers.startOperation(ask.operation));
       case 'operation':
         return ask.fence === undefined
           ? handlers.operation(ask.id)
@@ -223,7 +240,7 @@ export class ControlPlaneLink {
       case 'storage': {
         const run = async (signal?: AbortSignal): Promise<unknown> =>
           handlers.storage?.(ask.command, ask.timeoutMillis, signal);
-        return ask.fence === undefined ? run() : fences.pass(ask.fence, run);
+        return ask.fence === undefined ? run() : pass(ask.fence, run);
       }
       case 'observe': {
         const facts = await handlers.observe(ask.serviceId);
@@ -234,7 +251,7 @@ export class ControlPlaneLink {
       case 'inspectExternal':
         return handlers.inspectExternal?.(ask.request);
       case 'runExternal':
-        return fences.pass(ask.fence, async (signal) =>
+        return pass(ask.fence, async (signal) =>
           handlers.runExternal?.(ask.request, ask.timeoutMillis, signal),
         );
       case 'monitor':
@@ -283,7 +300,8 @@ export class ControlPlaneLink {
   }
 
   #write(message: AgentMessage): void {
-    if (this.#ws?.readyState === WebSocket.OPEN) this.#ws.send(JSON.stringify(message));
+    if (this.#ws?.readyState === WebSocket.OPEN)
+      this.#ws.send(JSON.stringify({ ...message, uptime: Math.floor(monotonicNow(this.#options.clock)) }));
   }
 }
 

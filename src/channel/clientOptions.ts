@@ -14,19 +14,26 @@ import type {
 import type { MonitorQuery, MonitorResult } from '../protocol/monitor.ts';
 import type { StorageCommand, StorageResult } from '../protocol/storageCommands.ts';
 import type { TunnelReply, TunnelRequest } from '../protocol/tunnel.ts';
-import type { HostOperation, Precondition } from './agents.ts';
+import type { CommandOptions, HostOperation, Precondition } from './agents.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';
+
+export interface RunOptions extends CommandOptions {
+  readonly signal: AbortSignal;
+  /** Throws `RequestExpired`. The channel has called it, and a handler that waits calls it again before it acts. */
+  readonly refuseIfExpired: () => void;
+}
 
 /** Request handlers. A BelayError is returned to the caller with its code. */
 export interface AgentHandlers {
   /** Resolves when the member config is durable. */
-  publish(serviceId: string, config: MemberGoalConfig, precondition: Precondition): Promise<void>;
-  run(
+  publish(
     serviceId: string,
-    command: MemberCommand,
-    options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly signal: AbortSignal },
-  ): Promise<CommandOutcome>;
+    config: MemberGoalConfig,
+    precondition: Precondition,
+    refuseIfExpired: () => void,
+  ): Promise<void>;
+  run(serviceId: string, command: MemberCommand, options: RunOptions): Promise<CommandOutcome>;
   /** Resolves when the operation is journalled; it continues in the background. */
   startOperation(operation: HostOperation): Promise<void>;
   operation(id: string): OperationFacts;

@@ -4,6 +4,8 @@
  * The agent sends `hello` (its full state), then `report` and `operation` on changes. The control plane sends `welcome`.
  * Either side sends `ask` and receives `reply` or `error` with the same id. Requests with an effect carry a fencing
  * token, and the agent rejects stale epochs. Secrets are revealed only by `encodeAsk` and `encodeGoalConfig`.
+ *
+ * Each message of an agent has its `uptime`, a monotonic time. The control plane gives `expiresAt` in that time, so the two need no common clock.
  */
 
 import { z } from 'zod';
@@ -18,8 +20,9 @@ import {
   memberCommand,
   memberGoalConfig,
 } from '../protocol/goalConfig.ts';
-import { hostOperation, preconditionFields } from '../protocol/hostOperation.ts';
+import { hostOperation } from '../protocol/hostOperation.ts';
 import { monitorQuery } from '../protocol/monitor.ts';
+import { preconditionFields } from '../protocol/precondition.ts';
 import { list, number, object, opaque, text, type UnionOf, union } from '../protocol/schema.ts';
 import { storageCommand } from '../protocol/storageCommands.ts';
 import { tunnelRequest } from '../protocol/tunnel.ts';
@@ -36,7 +39,12 @@ const wireError = object({
 export type WireError = z.output<typeof wireError>;
 
 const requestMessages = {
-  ask: { id: number, method: text, params: z.unknown().default(undefined) },
+  ask: {
+    id: number,
+    method: text,
+    params: z.unknown().default(undefined),
+    expiresAt: number.exactOptional(),
+  },
   reply: { id: number, result: z.unknown().default(undefined) },
   error: { id: number, error: wireError },
 };
@@ -60,7 +68,9 @@ const agentMessages = {
   },
   operation: { id: text, clusterUid: text.nullable(), facts: opaque<OperationFacts>() },
 };
-export type AgentMessage = UnionOf<typeof agentMessages, 't'> | RequestMessage;
+export type AgentMessage = (UnionOf<typeof agentMessages, 't'> | RequestMessage) & {
+  readonly uptime?: unknown;
+};
 export type Hello = Extract<AgentMessage, { readonly t: 'hello' }>;
 
 const serverMessages = { welcome: { v: number, controlPlane: text } };
@@ -80,7 +90,15 @@ const ask = union('method', {
     fence,
     proviso: object(preconditionFields).exactOptional(),
   },
-  run: { serviceId: text, command: memberCommand, timeoutMillis: number, stepId: text, fence },
+  run: {
+    serviceId: text,
+    command: memberCommand,
+    timeoutMillis: number,
+    stepId: text,
+    fence,
+    serving: preconditionFields.serving,
+    incarnation: text.exactOptional(),
+  },
   startOperation: { operation: hostOperation, fence },
   operation: { id: text, fence: fence.exactOptional() },
   preflight: { inputs: configInputs },

@@ -17,20 +17,22 @@ interface Pending {
 export interface AskOptions {
   readonly timeoutMillis: Millis;
   readonly unanswered: 'later' | 'unknown-outcome';
+  /** The end of the timeout in the peer's own time. */
+  readonly expiresAt?: Millis;
 }
 
 /** One side of a connection. `answer` handles the other side's requests; its failures go back as errors. */
 export class Requests {
   readonly #pending = new Map<number, Pending>();
   readonly #send: (message: RequestMessage) => void;
-  readonly #answer: (method: string, params: unknown) => Promise<unknown>;
+  readonly #answer: (method: string, params: unknown, expiresAt?: Millis) => Promise<unknown>;
   readonly #clock: Clock;
   #next = 1;
   #closed = false;
 
   constructor(options: {
     readonly send: (message: RequestMessage) => void;
-    readonly answer: (method: string, params: unknown) => Promise<unknown>;
+    readonly answer: (method: string, params: unknown, expiresAt?: Millis) => Promise<unknown>;
     readonly clock: Clock;
   }) {
     this.#send = options.send;
@@ -52,13 +54,14 @@ export class Requests {
         this.#fail(id, `${method} timed out after ${options.timeoutMillis} ms`),
       );
       this.#pending.set(id, { resolve, reject, cancelTimer, unanswered: options.unanswered });
-      this.#send({ t: 'ask', id, method, params });
+      const { expiresAt } = options;
+      this.#send({ t: 'ask', id, method, params, ...(expiresAt !== undefined && { expiresAt }) });
     });
   }
 
   take(message: RequestMessage): void {
     if (message.t === 'ask') {
-      void this.#serve(message.id, message.method, message.params);
+      void this.#serve(message);
       return;
     }
     const pending = this.#forget(message.id);
@@ -72,9 +75,9 @@ export class Requests {
     for (const id of [...this.#pending.keys()]) this.#fail(id, 'the connection closed before the response');
   }
 
-  async #serve(id: number, method: string, params: unknown): Promise<void> {
+  async #serve({ id, method, params, expiresAt }: Extract<RequestMessage, { t: 'ask' }>): Promise<void> {
     try {
-      const result = await this.#answer(method, params);
+      const result = await this.#answer(method, params, expiresAt);
       if (!this.#closed) this.#send({ t: 'reply', id, result: result ?? null });
     } catch (failure) {
       if (!this.#closed) this.#send({ t: 'error', id, error: encodeError(asBelayError(failure)) });

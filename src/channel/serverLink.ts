@@ -1,6 +1,6 @@
 /** The control plane's connection to one agent. */
 import type { WebSocket } from 'ws';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, monotonicNow } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { hash } from '../base/rng.ts';
@@ -39,6 +39,8 @@ export class AgentLink {
   readonly pingGroup: number;
   readonly #options: LinkOptions;
   readonly #requests: Requests;
+  /** The agent's uptime minus this process's, from its last message. A delay of that message only makes requests expire earlier. */
+  #uptimeOffset: Millis | undefined;
   #missed = 0;
   #greeted = false;
   #ended = false;
@@ -68,7 +70,9 @@ export class AgentLink {
   }
 
   ask(method: string, params: unknown, options: AskOptions): Promise<unknown> {
-    return this.#requests.ask(method, params, options);
+    if (this.#uptimeOffset === undefined) return this.#requests.ask(method, params, options);
+    const expiresAt = monotonicNow(this.#options.clock) + this.#uptimeOffset + options.timeoutMillis;
+    return this.#requests.ask(method, params, { ...options, expiresAt });
   }
 
   /** Disconnects after `PINGS_MISSED` unanswered pings. */
@@ -106,6 +110,8 @@ export class AgentLink {
   }
 
   #handle(message: AgentMessage): void {
+    if (typeof message.uptime === 'number')
+      this.#uptimeOffset = message.uptime - monotonicNow(this.#options.clock);
     if (message.t === 'hello') this.#greet(message);
     else if (!this.#greeted) throw protocolError('the first message is not a hello');
     else if (message.t === 'report') this.#options.changed(this.#options.entry()?.change(message) ?? []);

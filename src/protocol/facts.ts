@@ -325,6 +325,8 @@ export const memberFacts = object({
     cacheGb: number,
     restartToken: text.nullable(),
   }).exactOptional(),
+  /** Changes whenever the agent may have lost jobs: at its start, and with the member's data directory. Absent for older agents. */
+  incarnation: text.exactOptional(),
   /** As in `HostFacts`. */
   features: list(text).exactOptional(),
   /** Absent if it is unknown. */

@@ -85,6 +85,8 @@ const LIMITATIONS = {
   expectReleases: 'look for the Percona releases that the control plane names',
   /** Archives the oplog as a replica set's only uploader, and samples a rehearsal without the profiler. */
   backupsOnly: 'work under spec.adoption.backupsOnly',
+  /** Includes reporting its incarnation. */
+  servingProcess: 'check that a member is as the plan saw it',
 } as const satisfies Record<string, Limitation>;
 
 export type Feature = keyof typeof LIMITATIONS;

@@ -4,14 +4,8 @@ import type { z } from 'zod';
 import { routeFields } from './exposure.ts';
 import { serviceSpec } from './goalConfig.ts';
 import { volumeDeletionFields } from './integrity.ts';
-import { flag, number, type ObjectOf, port, text, union } from './schema.ts';
-
-/** Rechecked on the host before an effect, because the control plane's observation may be stale. */
-export const preconditionFields = {
-  /** Refused with `MemberIsPrimary` (retryable) until the member steps down. */
-  unlessPrimary: flag.exactOptional(),
-};
-export type Precondition = ObjectOf<typeof preconditionFields>;
+import { preconditionFields } from './precondition.ts';
+import { number, port, text, union } from './schema.ts';
 
 export const hostOperation = union('kind', {
   import: { id: text, spec: serviceSpec },

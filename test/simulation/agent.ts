@@ -23,6 +23,7 @@ import { type BackupCommand, isBackupCommand } from '../../src/protocol/backups.
 import type { ExternalCommand } from '../../src/protocol/external.ts';
 import type { DatabaseFacts, MemberFacts, OperationFacts, ServiceFacts } from '../../src/protocol/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
+import { requireUnchanged } from '../../src/protocol/precondition.ts';
 import { OBSERVE_TIMEOUT } from '../../src/system/clock.ts';
 import { WorkGroup } from '../../src/system/work.ts';
 import { quiet as log } from '../support/channel/facts.ts';
@@ -47,6 +48,7 @@ export const EXTENDED_FEATURES = [
   'resizeOplog',
   'switchover',
   'seeding',
+  'servingProcess',
 ] as const;
 
 const SILENT: DatabaseFacts = { kind: 'unreachable', message: 'no answer within 4000 ms' };
@@ -123,7 +125,7 @@ export class Agent {
         if (fails !== null) throw new BelayError(fails.code, fails.message);
       },
       runningPid: (id) => this.#members.get(id)?.supervisor.pid ?? null,
-      refusePrimary: async (id) => this.#refusePrimary(id),
+      check: async (id, precondition) => this.#check(id, precondition),
       stopService: (id) => this.#stopService(id),
       serviceChanged: (id) => this.serviceChanged(id),
       changed: (id, _, facts) => {
@@ -248,10 +250,11 @@ export class Agent {
         this.#hooks.onEffect(this.#machine, { kind: 'deleteVolume', operation });
   }
 
-  #refusePrimary(serviceId: string): void {
+  #check(serviceId: string, { unlessPrimary, serving }: Precondition): void {
     const process = this.#machine.runs.get(serviceId)?.process;
-    if (process?.kind === 'mongod' && process.writable)
+    if (unlessPrimary && process?.kind === 'mongod' && process.writable)
       throw new BelayError('MemberIsPrimary', `${process.host} is now the primary and must step down first`);
+    if (serving !== undefined) requireUnchanged(serving, this.observe(serviceId));
   }
 
   /** A user removes the process, the service record and the config, and leaves the volume. */
@@ -384,7 +387,12 @@ export class Agent {
       data: dataFacts(this.#machine, serviceId),
       enforced: { authenticationModes: true, resourceLimits: true },
       newestRun: this.#volumeOf({ serviceId })?.newestRun ?? null,
-      ...(backups && { features: EXTENDED_FEATURES, ...backups.facts, ...seeds.facts }),
+      ...(backups && {
+        features: EXTENDED_FEATURES,
+        incarnation: this.session,
+        ...backups.facts,
+        ...seeds.facts,
+      }),
     });
   }
 
@@ -415,7 +423,7 @@ export class Agent {
     serviceId: string,
     goalConfig: MemberGoalConfig,
     fence: Fence,
-    { unlessPrimary }: Precondition,
+    precondition: Precondition,
   ): Promise<void> {
     return this.#fences.pass(fence, async () => {
       const { services, goalConfigs } = this.#machine.disk;
@@ -423,7 +431,7 @@ export class Agent {
       const current = goalConfigs.get(serviceId) ?? null;
       const { leaving } = member.supervisor;
       checkGoalConfig(goalConfig, { serviceId, owner: services.get(serviceId)?.owner, current, leaving });
-      if (unlessPrimary) this.#refusePrimary(serviceId);
+      this.#check(serviceId, precondition);
       this.#machine.write(goalConfigs, serviceId, goalConfig);
       this.#hooks.onEffect(this.#machine, { kind: 'publish', serviceId, goalConfig, fence });
       const fresh = current === null || configText(current) !== configText(goalConfig);

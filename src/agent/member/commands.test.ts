@@ -7,19 +7,20 @@ test('a command whose time limit has passed in the queue does not run', async ()
     now += 2_000;
     return { kind: 'done' };
   });
-  const commands = new MemberCommands({ clock: { now: () => now }, settings: { apply } } as never);
+  const commands = new MemberCommands({ check: async () => {}, settings: { apply } } as never);
   const { signal } = new AbortController();
   const outcomes = [5_000, 100, 3_000].map((timeoutMillis) =>
-    commands.run({ kind: 'applySettings' } as never, {
-      timeoutMillis,
-      stepId: String(timeoutMillis),
-      signal,
-    }),
+    commands
+      .run({ kind: 'applySettings' } as never, {
+        timeoutMillis,
+        stepId: String(timeoutMillis),
+        signal,
+        refuseIfExpired: () => {
+          if (now > timeoutMillis) throw new Error('expired');
+        },
+      })
+      .catch(String),
   );
-  expect(await Promise.all(outcomes)).toMatchObject([
-    { kind: 'done' },
-    { kind: 'refused', class: 'transient' },
-    { kind: 'done' },
-  ]);
+  expect(await Promise.all(outcomes)).toMatchObject([{ kind: 'done' }, 'Error: expired', { kind: 'done' }]);
   expect(apply).toHaveBeenCalledTimes(2);
 });

@@ -1,7 +1,4 @@
-/** Passes each command for a member to the part that runs it. */
-
-import { monotonicNow } from '../../base/clock.ts';
-import type { Millis } from '../../base/units.ts';
+import type { RunOptions } from '../../channel/clientOptions.ts';
 import { isBackupCommand } from '../../protocol/backups.ts';
 import type { SetExpiryCommand } from '../../protocol/expiry.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
@@ -12,6 +9,7 @@ import type {
   RepairCommand,
 } from '../../protocol/goalConfig.ts';
 import { isMigrationCommand } from '../../protocol/migration.ts';
+import type { Precondition } from '../../protocol/precondition.ts';
 import { isRecoveryCommand } from '../../protocol/recovery.ts';
 import { done } from '../core/database/commandContext.ts';
 import type { Observer } from '../core/database/observer.ts';
@@ -30,12 +28,7 @@ interface Parts extends MemberContext, MemberFeatures {
   readonly observer: Observer;
   readonly data: MemberData;
   readonly facts: () => MemberFacts;
-}
-
-export interface RunOptions {
-  readonly timeoutMillis: Millis;
-  readonly stepId: string;
-  readonly signal: AbortSignal;
+  readonly check: (precondition: Precondition) => Promise<void>;
 }
 
 export class MemberCommands {
@@ -49,6 +42,10 @@ export class MemberCommands {
   /** Database commands run one after the other. A repeated step runs again only if it did not succeed. */
   run(command: MemberCommand, options: RunOptions): Promise<CommandOutcome> {
     const { backups, recoveries, data, settings, observer, config, changed } = this.#parts;
+    if (options.incarnation !== undefined && options.incarnation !== this.#parts.facts().incarnation)
+      return Promise.resolve(
+        refusedHere('MemberChanged', 'the agent has restarted since this step was planned', 'transient'),
+      );
     if (isBackupCommand(command)) return Promise.resolve(backups.run(command));
     if (isRecoveryCommand(command)) return recoveries.run(command);
     if (isMigrationCommand(command)) return Promise.resolve(this.#parts.migration.run(command));
@@ -56,19 +53,12 @@ export class MemberCommands {
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);
     if (command.kind === 'setExpiry') return this.#setExpiry(command);
     if (command.kind === 'setTtls') return setTtls(liveDatabase(config, command.router), command);
-    if (command.kind === 'compact') return Promise.resolve(this.#parts.compaction.start(command));
+    if (command.kind === 'compact')
+      return this.#check(options).then(() => this.#parts.compaction.start(command));
     if (command.kind === 'stopCompaction') return Promise.resolve(this.#parts.compaction.stop());
     if (command.kind === 'startMove') return Promise.resolve(this.#parts.drain.startMove(command));
-    const { clock } = this.#parts;
-    const expiresAt = monotonicNow(clock) + options.timeoutMillis;
     return this.#queue.run(options.stepId, command.kind, async () => {
-      // The control plane has given up by now, and its plan may have changed.
-      if (monotonicNow(clock) > expiresAt)
-        return refusedHere(
-          'OperationPending',
-          `${command.kind} expired while an earlier command ran`,
-          'transient',
-        );
+      await this.#check(options);
       return command.kind === 'applySettings'
         ? settings.apply(command, options.signal)
         : this.#runOnDatabase(command, options).finally(() => observer.poke());
@@ -78,6 +68,11 @@ export class MemberCommands {
   /** A repeated step of this kind runs again. */
   forget(kind: MemberCommand['kind']): void {
     this.#queue.forget(kind);
+  }
+
+  async #check(options: RunOptions): Promise<void> {
+    await this.#parts.check(options);
+    options.refuseIfExpired();
   }
 
   #repair(command: RepairCommand, options: RunOptions): Promise<CommandOutcome> {

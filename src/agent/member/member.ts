@@ -1,11 +1,15 @@
 /** One member on this host. Passes the events of its goal, process and database to its parts, and collects their facts. */
 
+import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { succeeds } from '../../base/attempt.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import type { MemberItem } from '../../channel/index.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { type Precondition, requireUnchanged } from '../../protocol/precondition.ts';
+import { bounded } from '../../system/clock.ts';
 import { listenerFor } from '../../system/procfs.ts';
 import { FirstElection } from '../core/database/firstElection.ts';
 import { ClientPool } from '../core/database/mongo.ts';
@@ -36,6 +40,7 @@ export class Member {
   readonly #firstElection: FirstElection;
   /** The last config before a switch of data directories, whose credentials the process accepts. */
   #outgoing: MemberGoalConfig | null = null;
+  #incarnation = randomUUID();
   #stopsUncoordinated = false;
   #resumingSince: Millis | null = null;
 
@@ -80,6 +85,7 @@ export class Member {
       data,
       observer,
       facts: () => this.facts,
+      check: (precondition) => this.check(precondition),
     });
   }
 
@@ -144,6 +150,7 @@ export class Member {
       certificate: certificate.facts,
       ...this.monitoring.facts,
       newestRun: this.#identity.newestRun,
+      incarnation: this.#incarnation,
       features: this.#context.features,
       ...this.#goal.facts,
       ...backups.facts,
@@ -204,14 +211,16 @@ export class Member {
   }
 
   /**
-   * The member may have been elected since the restart was planned. Throws `MemberIsPrimary` (later) if it is primary, or
-   * was reachable and now does not answer.
+   * Throws `MemberChanged` (later) unless the member is as the plan saw it. With `unlessPrimary`, throws `MemberIsPrimary` (later) if
+   * it is primary, or was reachable and now does not answer.
    */
-  async refusePrimary(): Promise<void> {
+  async check({ unlessPrimary, serving }: Precondition): Promise<void> {
+    if (serving !== undefined) await succeeds(bounded(this.#context.clock, this.process.observer.observe()));
     const { clients, clock, database } = this.#context;
     const config = this.configIfRunning;
-    if (config?.product === 'mongod')
+    if (unlessPrimary && config?.product === 'mongod')
       await refuseIfPrimary(config, clients, clock, database()?.kind === 'reachable');
+    if (serving !== undefined) requireUnchanged(serving, this.facts);
   }
 
   /** The service record or config changed: the process follows. */
@@ -232,6 +241,7 @@ export class Member {
     this.#outgoing = null;
     this.features.recoveries.switching(config.data?.directory);
     await this.features.backups.reset();
+    this.#incarnation = randomUUID();
     await this.#data.prepare(config, mongod);
     this.#identity.switched();
     this.monitoring.integrity.switched();

@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { secret } from '../../../src/base/secret.ts';
 import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../../../src/protocol/facts.ts';
+import { servingProcessOf } from '../../../src/protocol/precondition.ts';
 import {
   type Bench,
   configOf,
@@ -238,9 +239,12 @@ test('S3 who was seen as a secondary and leads by now is neither restarted nor g
       code: 'MemberIsPrimary',
     }),
   );
+  const seen = servingProcessOf(first.facts()!)!;
+  for (const serving of [null, { ...seen, role: 'secondary' as const }, { ...seen, since: 0 }])
+    await expect(first.publish(restart, { serving })).rejects.toMatchObject({ code: 'MemberChanged' });
   expect(pid(first)).toBe(before);
   expect(first.facts()?.configVersion).toBe(1);
-  await other.publish(restart, precondition);
+  await other.publish(restart, { ...precondition, serving: servingProcessOf(other.facts()!) });
   await until(() => {
     expect(other.facts()?.configVersion).toBe(2);
     expect(pid(other)).not.toBe(others);

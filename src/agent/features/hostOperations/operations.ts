@@ -13,6 +13,7 @@ import { compareSeries } from '../../../model/index.ts';
 import type { OperationFacts, OwnerMarker } from '../../../protocol/facts.ts';
 import type { ServiceSpec } from '../../../protocol/goalConfig.ts';
 import type { Preservation } from '../../../protocol/integrity.ts';
+import type { Precondition } from '../../../protocol/precondition.ts';
 import { isEmpty } from '../../../system/files.ts';
 import { listenerFor, portsInUse } from '../../../system/procfs.ts';
 import type { WorkGroup } from '../../../system/work.ts';
@@ -65,8 +66,8 @@ export interface OperationsOptions {
   readonly stopService: (serviceId: string) => Promise<void>;
   /** Awaited after the ownership checks. It may refuse the deletion. */
   readonly beforeVolumeDeletion?: (volume: VolumeRecord, preservation?: Preservation) => Promise<void>;
-  /** Throws `MemberIsPrimary` while the service's process leads its set, or does not say whether it does. */
-  readonly refusePrimary: (serviceId: string) => Promise<void>;
+  /** Throws unless the service's process meets the precondition. */
+  readonly check: (serviceId: string, precondition: Precondition) => Promise<void>;
   readonly changed: (id: string, clusterUid: string | null, facts: OperationFacts) => void;
   /** Of the disk below a path; absent: the real one. */
   readonly space?: (path: string) => Space | null;
@@ -265,6 +266,7 @@ export class Operations {
     serviceId,
     spec,
     unlessPrimary = false,
+    serving,
   }: Extract<HostOperation, { kind: 'deploy' }>): Promise<Readonly<Record<string, string | number>>> {
     const { inventory, executables, serviceChanged } = this.#options;
     const record = inventory.service(serviceId);
@@ -276,7 +278,9 @@ export class Operations {
     await executables.find(spec.product, spec.version);
     this.#checkAge(record.volumeId, spec);
     this.#checkPort(serviceId, spec.port);
-    if (unlessPrimary) await this.#options.refusePrimary(serviceId);
+    // An operation that is resumed may itself have replaced the process.
+    const comparesProcess = serving !== undefined && record.version !== spec.version;
+    await this.#options.check(serviceId, { unlessPrimary, ...(comparesProcess && { serving }) });
     inventory.putService({
       ...record,
       hostname: spec.hostname,

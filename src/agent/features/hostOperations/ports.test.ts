@@ -48,7 +48,7 @@ function host() {
     runningPid: () => null,
     serviceChanged: () => {},
     stopService: async () => {},
-    refusePrimary: async () => {},
+    check: async () => {},
     changed: () => {},
   });
   const carryOut = async (operation: HostOperation): Promise<Record<string, string | number>> => {

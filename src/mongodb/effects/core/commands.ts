@@ -1,11 +1,12 @@
 /** Runs commands on a member and converts the replies to outcomes. */
 import { unreachable } from '../../../base/error.ts';
+import type { CommandOptions } from '../../../channel/agents.ts';
 import type { CommandOutcome, Login, MemberCommand } from '../../../protocol/goalConfig.ts';
 import type { StepOutcome, StepResult } from '../../plan/core/decisions.ts';
 import type { Effect } from './effect.ts';
 import type { SystemUsername } from './systemUsers.ts';
 import { COMMAND_LIMIT } from './within.ts';
-import { member, ref, type Work } from './work.ts';
+import { factsOf, member, ref, seenProcess, type Work } from './work.ts';
 
 /** The commands that take a login, without it. */
 export type WithoutLogin<Command> = Command extends { readonly as?: Login }
@@ -23,9 +24,25 @@ export async function command(
   return { outcome: outcomeOf(await run(work, via, what), result) };
 }
 
-export function run(work: Work, via: string, what: MemberCommand): Promise<CommandOutcome> {
+/** These disrupt the member, so they are only for the process and role that the guard has seen. */
+const DISRUPTIVE: readonly MemberCommand['kind'][] = ['stepDown', 'compact'];
+
+export function run(
+  work: Work,
+  via: string,
+  what: MemberCommand,
+  agent: Pick<CommandOptions, 'incarnation'> = {},
+): Promise<CommandOutcome> {
   const { agents, stepId, fence } = work;
-  return agents.run(ref(member(work, via)), what, { timeoutMillis: COMMAND_LIMIT, stepId, fence });
+  const seen = { ...agent, ...(DISRUPTIVE.includes(what.kind) && seenProcess(work, via)) };
+  return agents.run(ref(member(work, via)), what, { timeoutMillis: COMMAND_LIMIT, stepId, fence, ...seen });
+}
+
+/** The result names the incarnation of the agent that has accepted the job. */
+export async function startJob(work: Work, via: string, what: MemberCommand): Promise<Effect> {
+  const incarnation = factsOf(work, via)?.incarnation;
+  const agent = incarnation === undefined ? {} : { incarnation };
+  return { outcome: outcomeOf(await run(work, via, what, agent), agent) };
 }
 
 /** Runs as a system user, falling back to the staged password during a rotation. A backups-only adoption has one user for all. */

@@ -8,7 +8,7 @@ import { icuOf } from '../../plan/core/collation.ts';
 import { componentOf, isRouter, serviceHostname } from '../../plan/core/topology.ts';
 import { backupIcu, hasData, sourceBackupKey } from './collation.ts';
 import type { Effect } from './effect.ts';
-import { done, member, notPlaced, primaryPrecondition, type Work } from './work.ts';
+import { done, member, notPlaced, restartPrecondition, type Work } from './work.ts';
 
 export async function deploy(work: Work, name: string, version: string): Promise<Effect> {
   const target = member(work, name);
@@ -16,7 +16,7 @@ export async function deploy(work: Work, name: string, version: string): Promise
   if (address === null || port === null) throw notPlaced(name);
   const runtime = { ...resource(work, name, 'serviceId'), address, port };
   const spec = await memberSpec(work, name, version);
-  return done(await platform(work).deploy(runtime, spec, work, primaryPrecondition(work, target)));
+  return done(await platform(work).deploy(runtime, spec, work, restartPrecondition(work, target)));
 }
 
 export const platform = (work: Work): Platform => platformOf(work.platforms, work.desired);

@@ -8,7 +8,8 @@ import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import type { DataSource } from '../../../model/index.ts';
 import type { Platforms } from '../../../platforms/platform.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
-import { type Feature, upgradeAdvice } from '../../../protocol/features.ts';
+import { type Feature, supports, upgradeAdvice } from '../../../protocol/features.ts';
+import { servingProcessOf } from '../../../protocol/precondition.ts';
 import { isAdopting } from '../../plan/core/activity/adoption.ts';
 import type { Step, StepOf, StepResult } from '../../plan/core/decisions.ts';
 import { stateOf, views } from '../../plan/core/interpret.ts';
@@ -84,7 +85,7 @@ export function member(work: Pick<Work, 'state'>, name: string): MemberState {
  * A member observed as a non-primary may have been elected since, so the agent checks before stopping it. The only member
  * of a replica set is elected at every start, and has no peer to step down for.
  */
-export function primaryPrecondition(
+function primaryPrecondition(
   { state, reading: observation }: Work,
   { name, replicaSet }: MemberState,
 ): Precondition {
@@ -93,6 +94,17 @@ export function primaryPrecondition(
   const view = views(state, observation).find((v) => v.member.name === name);
   return view !== undefined && stateOf(view) === 'PRIMARY' ? {} : { unlessPrimary: true };
 }
+
+/** The process that the step's guard has seen serving. */
+export function seenProcess(work: Work, name: string): Pick<Precondition, 'serving'> {
+  const facts = factsOf(work, name);
+  return facts && supports(facts, 'servingProcess') ? { serving: servingProcessOf(facts) } : {};
+}
+
+export const restartPrecondition = (work: Work, target: MemberState): Precondition => ({
+  ...primaryPrecondition(work, target),
+  ...seenProcess(work, target.name),
+});
 
 export const notPlaced = (name: string): BelayError =>
   new BelayError('NotPlaced', `${name} has not been scheduled yet`);

@@ -4,6 +4,7 @@
  */
 
 import { formatBytes, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import type { MemberFacts } from '../../../protocol/facts.ts';
 import type { RecoveryFault, RecoveryReport } from '../../../protocol/recovery.ts';
 import type { MemberView } from './interpret.ts';
 import type { JobRecord } from './jobRecord.ts';
@@ -56,6 +57,22 @@ export const withAttempt = <T extends JobRecord>(job: T, now: Millis): T => ({
 /** Also for a job that must never be sent twice, such as a backup: without a report, it can only be waited for. */
 export function silence(since: Millis | null | undefined, now: Millis, limit: Millis): Silent {
   return { kind: 'silent', since: since ?? now, overdue: now - (since ?? now) >= limit };
+}
+
+/** A request has expired by then, and an agent that got it has reported its job. */
+export const REPORTED_WITHIN: Millis = 30 * SECOND;
+
+/**
+ * Whether a connected agent lacks a job that is not in its report. That is certain if another incarnation has accepted the job. The time
+ * decides only for a request without a reply, and for agents before 0.7.0.
+ */
+export function isLost(
+  { acceptedBy }: { readonly acceptedBy?: string },
+  facts: MemberFacts | null | undefined,
+  unreportedFor: Millis,
+): boolean {
+  if (!facts) return false;
+  return (acceptedBy !== undefined && acceptedBy !== facts.incarnation) || unreportedFor > REPORTED_WITHIN;
 }
 
 /** For a job that can be repeated. The delay after an attempt also lets the agent report it. */

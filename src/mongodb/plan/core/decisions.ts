@@ -238,6 +238,8 @@ export interface StepResult {
   /** Infrastructure steps: the platform operation to observe. */
   readonly operationId?: string;
   readonly activated?: AssignedConfig;
+  /** Of the agent that has accepted a job. */
+  readonly incarnation?: string;
   readonly usersHash?: string;
   /** applyUser: the user did not exist. */
   readonly userCreated?: boolean;

@@ -218,7 +218,7 @@ export function withFailure(
   const timing = timingOf(state);
   const repair = !isInfrastructure(action);
   // A member that was elected meanwhile is no fault of the platform. The next attempt follows its step-down.
-  const retriesSoon = repair || code === 'MemberIsPrimary';
+  const retriesSoon = repair || code === 'MemberIsPrimary' || code === 'MemberChanged';
   const wait = retriesSoon
     ? backoff(failures, timing.commandRetryDelay, timing.commandRetryMaxDelay)
     : backoff(failures, timing.provisioningRetryDelay, timing.provisioningRetryMaxDelay);

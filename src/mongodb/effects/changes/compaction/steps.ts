@@ -1,6 +1,6 @@
 import type { CompactionStep } from '../../../plan/changes/compaction/types.ts';
 import { runningWork } from '../../../plan/core/operations/running.ts';
-import { command } from '../../core/commands.ts';
+import { command, startJob } from '../../core/commands.ts';
 import type { EffectTable } from '../../core/work.ts';
 
 export const COMPACTION_EFFECTS: EffectTable<CompactionStep> = {
@@ -8,7 +8,7 @@ export const COMPACTION_EFFECTS: EffectTable<CompactionStep> = {
   compact: (work, { member, id, until, asSecondary = false }) => {
     const now = work.clock.now();
     const operation = runningWork(work.state, 'Compact');
-    return command(work, member, {
+    return startJob(work, member, {
       kind: 'compact',
       id,
       asSecondary,

@@ -7,7 +7,7 @@ import { isRouter, memberHost } from '../../../plan/core/topology.ts';
 import { command, commandAs, outcomeOf, run, runAs } from '../../core/commands.ts';
 import { deploy } from '../../core/infrastructure.ts';
 import { publish } from '../../core/memberConfigs.ts';
-import { type EffectTable, member, primaryPrecondition, ref } from '../../core/work.ts';
+import { type EffectTable, member, ref, restartPrecondition } from '../../core/work.ts';
 
 /** Never forced: the server refuses if no secondary catches up in time. */
 const STEP_DOWN = { forSeconds: 60, catchUpSeconds: 10 };
@@ -17,7 +17,7 @@ const SWITCHOVER_LIMIT: Millis = 25_000;
 export const ROLLOUT_EFFECTS: EffectTable<RolloutStep> = {
   reload: (work, step) =>
     publish(work, step.member, step.configVersion, {
-      precondition: primaryPrecondition(work, member(work, step.member)),
+      precondition: restartPrecondition(work, member(work, step.member)),
     }),
   upgrade: (work, step) => deploy(work, step.member, step.version),
   stepDown: (work, step) => commandAs(work, step.member, 'clusterAdmin', { kind: 'stepDown', ...STEP_DOWN }),

@@ -7,7 +7,7 @@ import { GOAL_STEP, JOB_STEP } from '../../../plan/core/stepNames.ts';
 import { isDeletedWithDatabase } from '../../../plan/protection/backup/catalog/histories.ts';
 import { backupState } from '../../../plan/protection/backup/state.ts';
 import type { BackupStep, JobTask } from '../../../plan/protection/backup/types.ts';
-import { command } from '../../core/commands.ts';
+import { command, startJob } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { done, type EffectTable, failed, type Work } from '../../core/work.ts';
 import { METHOD_EFFECTS, methodGoalFields, methodJobOf } from '../methods.ts';
@@ -32,7 +32,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
     return command(work, step.member, { kind: 'setBackupGoal', goal });
   },
   [JOB_STEP]: async (work, { via, requestId, task }) =>
-    command(work, via, {
+    startJob(work, via, {
       kind: 'startBackupJob',
       requestId,
       job: await methodJobOf(work, task, originOf(work, task)),

@@ -1,7 +1,8 @@
 /** The Compact operation: its rules, and how the reports of its jobs add up. */
-import { type Bytes, formatBytes, formatList, MIB, type Millis, SECOND } from '../../../../base/units.ts';
+import { type Bytes, formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { type CompactionReport, INHERITED_JOB, NAMED_COLLECTIONS } from '../../../../protocol/compaction.ts';
 import { missingFeature } from '../../../../protocol/features.ts';
+import { isLost, REPORTED_WITHIN } from '../../core/agentJob.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import { ended, type OperationRule } from '../../core/operations/rule.ts';
@@ -14,8 +15,6 @@ import { isRestartForbidden } from '../rollout/availability.ts';
 import type { CompactionJob, CompactionWork, Freed } from './types.ts';
 
 const MAX_FAILURES = 3;
-/** A connected agent that has not reported a job by then has lost it, or never got it. */
-const REPORTED_WITHIN: Millis = 30 * SECOND;
 /** Less unused space than this is not mentioned in the result. */
 const NOTABLE: Bytes = 64 * MIB;
 
@@ -154,6 +153,7 @@ export const trackCompaction: StateUpdate = (input) => {
     return report.state === 'running' ? state : end((work) => afterReport(work, job.member, report));
   const view = findView(input, job.member);
   if (view === undefined || now > job.until + REPORTED_WITHIN) return end(() => ({}));
-  const isLost = view.facts !== null && Math.abs(now - job.sentAt) > REPORTED_WITHIN;
-  return isLost ? end((work) => withFailure(work, `the agent of ${job.member} lost the job`)) : state;
+  return isLost(job, view.facts, Math.abs(now - job.sentAt))
+    ? end((work) => withFailure(work, `the agent of ${job.member} lost the job`))
+    : state;
 };

@@ -30,6 +30,10 @@ export const COMPACTION_STEPS: StepTable<CompactionStep> = {
     disruptions: ({ member }) => [{ ...strongLock(member, 'compaction'), duration: JOB_LIMIT + MINUTE }],
     onIntent: (state, { kind: _, ...job }, { now }) =>
       withWork(state, 'Compact', () => ({ job: { ...job, sentAt: now } })),
+    onSuccess: (state, _, { incarnation }) =>
+      incarnation === undefined
+        ? state
+        : withWork(state, 'Compact', ({ job }) => ({ job: job && { ...job, acceptedBy: incarnation } })),
     onCancel: withoutJob,
     onFailure: withoutJob,
     predict: predictCompacted,

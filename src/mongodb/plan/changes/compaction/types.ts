@@ -29,6 +29,8 @@ export interface CompactionJob {
   readonly member: string;
   readonly id: string;
   readonly sentAt: number;
+  /** The incarnation of the agent that has accepted the job. */
+  readonly acceptedBy?: string;
   readonly until: number;
   /** The member was a secondary when the job was planned. */
   readonly asSecondary?: boolean;

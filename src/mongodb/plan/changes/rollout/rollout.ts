@@ -1,6 +1,7 @@
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { upgradeStep } from '../../../../model/index.ts';
 import { compareVersions } from '../../../../model/mongodb/series.ts';
+import { supports } from '../../../../protocol/features.ts';
 import { failsOnPatch, isRevertingPatch } from '../../core/activity/patch.ts';
 import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
 import { servesOnlyBackups } from '../../core/backupMember.ts';
@@ -367,10 +368,14 @@ function stepDownOrRestart(
   return held ?? stepDownAction(view.member, reasonOf(input, view.member));
 }
 
-/** Delays a second restart of a member that writes depend on. Its report can be seconds old, so it may serve by now. */
+/**
+ * Delays a second restart of a member that writes depend on. Its report can be seconds old, so it may serve by now. Agents since
+ * 0.7.0 check that themselves.
+ */
 function awaitStart({ all, desired, now }: PlannerInput, view: MemberView): Decision | null {
   const { name, stage } = view.member;
   const process = view.facts?.process;
+  if (supports(view.facts, 'servingProcess')) return null;
   if (process?.kind !== 'starting' && process?.kind !== 'running') return null;
   if (stage !== 'reloading' || isDown(view) || !isRestartForbidden(view, all, desired)) return null;
   // The start time comes from the host's clock, which may be far ahead.

@@ -1,15 +1,16 @@
 /** Follows the one running job to its end. */
 
-import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
-import { silence } from '../../core/agentJob.ts';
+import { isLost, silence } from '../../core/agentJob.ts';
+import { findView } from '../../core/cluster.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { JOB_STEP } from '../../core/stepNames.ts';
 import type { State } from '../../core/types.ts';
 import { foundInStorage, succeededStatus, withResult } from './catalog/backups.ts';
 import { timeText } from './catalog/restorePoints.ts';
-import { goalSteps } from './goals.ts';
+import { disturbsJob, goalSteps } from './goals.ts';
 import { METHOD_JOBS } from './methodTables.ts';
 import { isPart, withPartTaken, withShardsStarted } from './snapshots/clusterSnapshot.ts';
 import { requestedLock } from './snapshots/snapshotLock.ts';
@@ -18,8 +19,6 @@ import type { BackupStatus, BackupTask, JobTask, RunningJob } from './types.ts';
 
 /** A job that no agent reports for this long has failed. */
 const SILENCE_LIMIT: Millis = 5 * MINUTE;
-/** A connected agent that has not reported a job for this long does not have it. */
-const REPORT_LIMIT: Millis = 30 * SECOND;
 
 type JobReport = Pick<BackupJobReport, 'state' | 'message' | 'name' | 'backup' | 'progress'>;
 
@@ -36,6 +35,16 @@ export function reportOf(input: PlannerInput, job: RunningJob): JobReport | unde
     (backup && { state: backup.state, message: backup.error ?? backup.state, name: backup.name, backup })
   );
 }
+
+const isJobLost = (input: PlannerInput, job: RunningJob): boolean =>
+  job.silentSince !== null && isLost(job, findView(input, job.via)?.facts, input.now - job.silentSince);
+
+/** A part of a cluster's snapshot cannot return to the queue alone, and its agent would take it only after a goal that waits for it. */
+const isPartStranded = (input: PlannerInput, job: RunningJob): boolean =>
+  isPart(job) &&
+  isJobLost(input, job) &&
+  findView(input, job.via)?.facts?.backup === undefined &&
+  goalSteps(input).some((step) => step.member === job.via && disturbsJob(input, step));
 
 /** The job as it is now, and its result if it has ended. */
 function follow(
@@ -63,6 +72,8 @@ function follow(
   }
   if (desired.deleting !== null)
     return { job, end: { state: 'cancelled', message: 'the database was deleted' } };
+  if (isPartStranded(input, job))
+    return { job, end: { state: 'failed', message: `the agent of ${job.via} lost the job` } };
   if (!silent?.overdue) return { job };
   const message = `the agent of ${job.via} has not reported it for ${formatDuration(SILENCE_LIMIT)}`;
   return { job, end: { state: 'failed', message } };
@@ -73,10 +84,8 @@ function follow(
  * no oplog may be saved meanwhile, so the job must return to the queue.
  */
 function needsSetUpFirst(input: PlannerInput, job: RunningJob): boolean {
-  const { via, requestId, task, silentSince } = job;
-  if (silentSince === null || input.now - silentSince < REPORT_LIMIT) return false;
-  if (!input.all.some(({ member, facts }) => member.name === via && facts !== null)) return false;
-  if (involvesOtherMembers(job)) return false;
+  const { via, requestId, task } = job;
+  if (!isJobLost(input, job) || involvesOtherMembers(job)) return false;
   const resend = { kind: JOB_STEP, via, requestId, task, resend: true } as const;
   return goalSteps(input).some(({ member }) => member === via) || METHOD_JOBS.guard(resend, input) !== null;
 }

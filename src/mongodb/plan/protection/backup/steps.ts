@@ -55,6 +55,8 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
         : withBackup(task.kind === 'backup' ? withUsedStorage(state, task.storage) : state, {
             job: { via, requestId, task, startedAt: now, silentSince: now },
           }),
+    onSuccess: (state, { via }, { incarnation }) =>
+      incarnation === undefined ? state : withSentJob(state, via, { acceptedBy: incarnation }),
     onCancel: withoutUnsentJob,
     onFailure: withoutUnsentJob,
   },

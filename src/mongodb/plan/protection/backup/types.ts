@@ -206,7 +206,8 @@ export interface RunningJob extends StoredName {
   readonly via: string;
   readonly task: JobTask;
   readonly startedAt: Millis;
-
+  /** The incarnation of the agent that has accepted the job. */
+  readonly acceptedBy?: string;
   readonly cancelSent?: true;
   /** The member of a snapshot is, or may soon be, under `fsyncLock`. It keeps its maintenance lock meanwhile. */
   readonly locked?: boolean;

@@ -8,7 +8,7 @@ import { cancelStep, disruptionsOf, guard, startStep, underWay } from '../../../
 import { configTask } from '../pbm/config.ts';
 import { oplogPruning } from '../pbm/jobs.ts';
 import { withoutBackupSteps } from '../plan.ts';
-import { withBackup } from '../state.ts';
+import { withBackup, withSentJob } from '../state.ts';
 import { backupStatuses, backupSummary } from '../status.ts';
 import type { BackupStatus, DesiredBackup } from '../types.ts';
 import { snapshotRefusal } from './snapshots.ts';
@@ -84,6 +84,15 @@ test.each([
   expect(f.steps()).toMatchObject([{ resend: true }]);
   f.now += MINUTE;
   expect(f.steps()).toMatchObject([step]);
+  expect(statusOf(f, 's')?.state).toBe('Waiting');
+});
+
+test('a job that another incarnation has accepted is lost at once', () => {
+  const f = started();
+  const { via } = f.state.backup!.job!;
+  f.pbm = { [via]: { goalVersion: 0 } };
+  f.state = withSentJob(f.state, via, { acceptedBy: 'earlier' });
+  expect(f.steps()).toMatchObject([{ kind: 'pbmGoal' }]);
   expect(statusOf(f, 's')?.state).toBe('Waiting');
 });
 
