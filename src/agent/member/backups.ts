@@ -90,6 +90,10 @@ export class MemberBackups {
     return done();
   }
 
+  databaseChanged(): void {
+    for (const method of this.#methods) method.databaseChanged?.();
+  }
+
   wake(): void {
     this.#session?.wake();
   }

@@ -290,6 +290,7 @@ export class Member {
     void this.#identity.checkGeneration(database);
     if (client !== null && config?.role !== 'router') this.features.compaction.inherit(client);
     integrity.databaseChanged();
+    this.features.backups.databaseChanged();
     this.#context.changed();
   }
 

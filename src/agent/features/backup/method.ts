@@ -76,6 +76,8 @@ export interface BackupMethod {
   follow?(goal: BackupGoal): void;
   /** Takes one step towards the session's goal. It is called every second. */
   converge?(session: Session, config: MemberGoalConfig): Promise<Convergence>;
+  /** Called when the observed state of the member has changed. */
+  databaseChanged?(): void;
   /** Runs a job of the queue, or returns undefined if the job belongs to another method. */
   run?(session: Session, context: QueuedJob, job: BackupJob): Promise<JobResult> | undefined;
   /** Reads the facts that come from the database. It is called every two seconds, and after each job. */

@@ -42,7 +42,6 @@ import {
   type Uploader,
 } from './uploader.ts';
 
-const TICK: Millis = 250;
 const LAST_UPLOAD_LIMIT: Millis = 30 * SECOND;
 const LAST_UPLOAD_ATTEMPTS = 3;
 /** How long the final report waits for a listing of the whole archive. */
@@ -98,6 +97,8 @@ export class Archiver {
   #firstCommitted: bigint | undefined;
   #keyCheckedAt: Millis = performance.now();
   #isLookingForOthers = false;
+  /** Ends the pause between two rounds. */
+  #resume = (): void => {};
   #failures = 0;
   #problem: Pick<ArchiveFacts, 'error' | 'backlogShare'> = {};
   #stoppedAt: Millis | null = null;
@@ -125,10 +126,16 @@ export class Archiver {
     this.#loop = this.#work.run('oplog archive', () => this.#run());
   }
 
+  /** The member's role may have changed. */
+  wake(): void {
+    this.#resume();
+  }
+
   /** Uploads the writes until now, if this member is the one that uploads. */
   async finish(): Promise<void> {
     if (this.#stopping) return;
     this.#stoppedAt = performance.now();
+    this.#resume();
     const last = async (): Promise<void> => {
       // A restore to a time needs an entry of a later second.
       await Promise.all([this.#loop, sleep(SECOND - (Date.now() % SECOND))]);
@@ -155,6 +162,7 @@ export class Archiver {
 
   close(): void {
     this.#stoppedAt ??= performance.now();
+    this.#resume();
     this.#work.abort();
     this.#housekeeping.stop();
     this.#closeStorage();
@@ -173,25 +181,28 @@ export class Archiver {
 
   /**
    * Uploads the rest of the oplog of a member that no longer accepts writes. It does not wait for a running round, and only
-   * continues the archive, so it adds nothing to one that has been deleted. Never rejects.
+   * continues the archive, so it adds nothing to one that has been deleted. Returns false after a failure.
    */
-  async uploadBeforeStop(member: MongoClient, { until, primary }: StoppedWrites): Promise<void> {
-    if (primary === 'another member' && this.#uploader.role !== 'secondary') return;
-    const signal = AbortSignal.timeout(LAST_UPLOAD_LIMIT);
+  async uploadBeforeStop(member: MongoClient, { until, primary }: StoppedWrites): Promise<boolean> {
+    if (primary === 'another member' && this.#uploader.role !== 'secondary') return true;
+    const signal = AbortSignal.any([this.#member.work.signal, AbortSignal.timeout(LAST_UPLOAD_LIMIT)]);
     const upload = (files: StorageFiles): Promise<void> => this.#uploadRest(files, member, until);
     for (let attempt = 1; ; attempt++) {
       try {
         await abortable(withStorage(this.#goal.storage, signal, upload), signal);
         break;
       } catch (error) {
-        if (signal.aborted || attempt === LAST_UPLOAD_ATTEMPTS)
-          return this.#member.log.warn('cannot archive the last writes', { error: this.#describe(error) });
+        if (signal.aborted || attempt === LAST_UPLOAD_ATTEMPTS) {
+          this.#member.log.warn('cannot archive the last writes', { error: this.#describe(error) });
+          return false;
+        }
         await sleep(SECOND);
       }
     }
-    if (this.facts.state !== 'stopped') return this.#report();
-    this.facts = { ...this.facts, ...this.#ranges };
+    if (this.facts.state === 'stopped') this.facts = { ...this.facts, ...this.#ranges };
+    else this.#report();
     this.#member.changed();
+    return true;
   }
 
   async #uploadRest(files: StorageFiles, member: MongoClient, until: Position): Promise<void> {
@@ -230,8 +241,16 @@ export class Archiver {
       const due = this.#member.shared()?.nextRound(startedAt, period) ?? startedAt + period;
       // A change of the member's role begins the next round at once.
       while (!this.#stopping && performance.now() < due && this.#member.role()?.isPrimary === role?.isPrimary)
-        await sleep(Math.min(TICK, due - performance.now() + 1), undefined, { ref: false });
+        await this.#pause(due - performance.now() + 1);
     }
+  }
+
+  async #pause(duration: Millis): Promise<void> {
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, duration).unref();
+    this.#resume = resolve;
+    await ended;
+    clearTimeout(timer);
   }
 
   /** Carries out the decisions of `nextAction`. */

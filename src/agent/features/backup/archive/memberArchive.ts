@@ -1,6 +1,7 @@
 /** Runs an archiver for each storage in a member's goal. They share only reads of the oplog, so one storage cannot delay another. */
 
 import type { MongoClient } from 'mongodb';
+import { succeeds } from '../../../../base/attempt.ts';
 import { equalValues } from '../../../../base/equal.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import type { Log } from '../../../../base/log.ts';
@@ -17,7 +18,7 @@ import {
 import type { BackupGoal } from '../../../../protocol/backups.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
-import { systemClock } from '../../../../system/clock.ts';
+import { bounded, systemClock } from '../../../../system/clock.ts';
 import {
   ClientPool,
   dropClient,
@@ -30,7 +31,7 @@ import { DEFAULT_QUIESCE, quiesceMillis } from '../../../core/process/quiesce.ts
 import type { BackupMember, BackupMethod, Convergence, MemberStop } from '../method.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
 import { SharedReads } from './sharedReads.ts';
-import { answers, type Delays, stopWrites, stopWritesAtOnce } from './stopWrites.ts';
+import { answers, type Delays, type StoppedWrites, stopWrites, stopWritesAtOnce } from './stopWrites.ts';
 
 interface RunningArchive {
   /** Absent once the archiver has been told to finish. */
@@ -74,6 +75,10 @@ export class MemberArchive implements BackupMethod {
   async converge(): Promise<Convergence> {
     if (this.#waitingGoal !== null) this.follow(this.#waitingGoal);
     return this.#waitingGoal === null ? 'reached' : 'pending';
+  }
+
+  databaseChanged(): void {
+    for (const { archiver } of this.#archives) archiver.wake();
   }
 
   close(): void {
@@ -137,20 +142,33 @@ function delaysOf({ config, uncoordinated }: MemberStop): Delays {
   return { asPrimary: (quiesceMillis() ?? DEFAULT_QUIESCE) + SIGNAL_SPREAD, asSecondary: 2 * SIGNAL_SPREAD };
 }
 
+/** How long a storage that has been failing may prolong a stop, once another one has the last writes. */
+const FAILING_STORAGE_GRACE: Millis = SECOND;
+
+/** Tries every storage, because a failing one may have recovered, and a working one may just have failed. */
+async function uploadToAll(
+  archivers: readonly Archiver[],
+  client: MongoClient,
+  stopped: StoppedWrites,
+): Promise<void> {
+  const uploads = archivers.map((archiver) => archiver.uploadBeforeStop(client, stopped));
+  const ofWorking = await Promise.all(
+    uploads.filter((_, index) => archivers[index]?.facts.error === undefined),
+  );
+  const all = Promise.all(uploads);
+  await (ofWorking.includes(true) ? succeeds(bounded(systemClock, all, FAILING_STORAGE_GRACE)) : all);
+}
+
 /** Archives a member's last writes, because its volume may be deleted right after the stop. Every step has a time limit. Never rejects. */
 async function archiveLastWrites(archivers: readonly Archiver[], stop: MemberStop, log: Log): Promise<void> {
   const expecting = archivers.filter((archiver) => archiver.expectsLastWrites(stop));
-  // A failing storage must not prolong the stop if another one gets the writes.
-  const working = expecting.filter(({ facts }) => facts.error === undefined);
-  const waiting = working.length > 0 ? working : expecting;
-  if (waiting.length === 0) return;
+  if (expecting.length === 0) return;
   const client = openClient(endpointOf(stop.config), internalLogin(stop.config));
   try {
     // The repair of an unresponsive member must not wait. A terminating pod does wait, because its volume may be deleted with it.
     if (stop.isSilent && !stop.uncoordinated && !(await answers(client))) return;
     const stopped = await (stop.switchesData ? stopWritesAtOnce(client) : stopWrites(client, delaysOf(stop)));
-    if (stopped !== null)
-      await Promise.all(waiting.map((archiver) => archiver.uploadBeforeStop(client, stopped)));
+    if (stopped !== null) await uploadToAll(expecting, client, stopped);
   } catch (error) {
     log.warn('cannot archive the last writes', { error: asBelayError(error).message });
   } finally {

@@ -5,14 +5,14 @@ import { stopWrites, stopWritesAtOnce } from './stopWrites.ts';
 const opTime = (i: number) => ({ ts: new Timestamp({ t: 0, i }), t: 1 });
 
 /** Its secondaries cannot be elected, and it loses its majority during the forced stepdown. */
-function primaryFailingWith(code: number, closesAt = -1): MongoClient {
+function primaryFailingWith(code: number, failsAt = -1, failure?: Error): MongoClient {
   const status = {
     myState: 1,
     members: [{ state: 2 }],
     optimes: { lastCommittedOpTime: opTime(7), appliedOpTime: opTime(8) },
   };
   const command = async ({ replSetStepDown, force }: Document) => {
-    if (closesAt-- === 0) throw new MongoNetworkError('connection closed');
+    if (failsAt-- === 0) throw failure;
     if (force) status.myState = 2;
     if (replSetStepDown) throw new MongoServerError({ code: force ? code : 262 });
     return status;
@@ -33,9 +33,14 @@ test.concurrent.for([
 });
 
 test.concurrent.for([0, 1, 2, 3, 4, 5, 6, 7])(
-  'they are uploaded if the connection closes at command %i',
-  async (closesAt) => {
-    const stopped = await stopWrites(primaryFailingWith(189, closesAt), { asPrimary: 0, asSecondary: 0 });
-    expect(stopped).toEqual({ primary: 'this member', until: { ts: 7n, term: 1n } });
+  'they are uploaded after any error of command %i',
+  async (failsAt) => {
+    for (const failure of [new MongoNetworkError('connection closed'), new MongoServerError({ code: 1 })]) {
+      const stopped = await stopWrites(primaryFailingWith(189, failsAt, failure), {
+        asPrimary: 0,
+        asSecondary: 0,
+      });
+      expect(stopped).toEqual({ primary: 'this member', until: { ts: 7n, term: 1n } });
+    }
   },
 );

@@ -4,12 +4,12 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Document, type MongoClient, MongoServerError } from 'mongodb';
+import type { Document, MongoClient } from 'mongodb';
 import type { Position } from '../../../../backup/archive/layout.ts';
 import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
 import { succeeds } from '../../../../base/attempt.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
-import { isTemporaryCode } from '../../../../driver/errorCodes.ts';
+import { codeOf } from '../../../../driver/command.ts';
 import { abortable } from '../../../../system/clock.ts';
 import { retry } from '../../../../system/retry.ts';
 import { appendNote } from './notes.ts';
@@ -44,8 +44,9 @@ export interface Delays {
 const run = (client: MongoClient, command: Document, extraSeconds = 0): Promise<Document> =>
   client.db('admin').command(command, { timeoutMS: COMMAND_LIMIT + extraSeconds * SECOND });
 
-const mayPass = (error: unknown): boolean =>
-  !(error instanceof MongoServerError) || isTemporaryCode(error.code);
+/** The member refuses the login, or belongs to no replica set. Any other error may pass. */
+const LASTING_CODES: readonly unknown[] = [13, 18, 76, 93, 94];
+const mayPass = (error: unknown): boolean => !LASTING_CODES.includes(codeOf(error));
 
 /** Connects explicitly, because the driver does not do so again after its first attempt has failed. */
 const readStatus = (client: MongoClient, signal?: AbortSignal): Promise<Document> =>
