@@ -4,9 +4,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import { HOUR, MINUTE, SECOND } from '../../src/base/units.ts';
 import { EXTENDED_FROM } from './extended/scenario.ts';
 import { replayCommand } from './replay.ts';
-import { runSeed } from './run.ts';
-import type { RunKind } from './scenario.ts';
-import { Thread } from './threads.ts';
+import { type SeedKind, Thread } from './threads.ts';
 
 interface Options {
   readonly seed: number;
@@ -18,6 +16,7 @@ interface Options {
   readonly maintained?: boolean;
   readonly damaged?: boolean;
   readonly seeded?: boolean;
+  readonly archive?: boolean;
   readonly trace?: boolean;
 }
 
@@ -31,6 +30,7 @@ const options = new Command('npm run sim --')
   .option('--maintained', 'add maintenance tasks')
   .option('--damaged', 'damage a database that has backups, and follow the advice in its status')
   .option('--seeded', 'seed new and resynced members from a snapshot')
+  .option('--archive', 'simulate a recovery window on two storages')
   .option('--trace', 'print the scenario and every event of a single seed')
   .parse()
   .opts<Options>();
@@ -43,7 +43,8 @@ function positive(text: string): number {
   return Number(text);
 }
 
-function kindOf({ sharded, maintained, damaged, parallel }: Options): RunKind {
+function kindOf({ sharded, maintained, damaged, parallel, archive }: Options): SeedKind {
+  if (archive) return 'archive';
   if (parallel) return 'parallel';
   if (damaged) return sharded ? 'damagedSharded' : 'damaged';
   if (sharded) return maintained ? 'maintainedSharded' : 'sharded';
@@ -51,11 +52,13 @@ function kindOf({ sharded, maintained, damaged, parallel }: Options): RunKind {
 }
 
 async function runOne(): Promise<boolean> {
-  const { seed, scenario, lines, violation, millis, digest } = await runSeed(options.seed, kind);
-  if (options.trace) console.log([JSON.stringify(scenario, null, 1), ...lines].join('\n'));
-  const verdict = violation === null ? 'passed' : `FAILED: ${violation.message}`;
+  const [{ seed }, thread] = [options, new Thread(kind)];
+  const { trace, failure, millis, digest } = await thread.run({ seed, kind, withTrace: options.trace });
+  await thread.close();
+  if (trace) console.log(trace);
+  const verdict = failure === null ? 'passed' : `FAILED: ${failure}`;
   console.log(`seed ${seed} ${verdict} (${Math.round(millis / SECOND)} simulated seconds, digest ${digest})`);
-  return violation === null;
+  return failure === null;
 }
 
 async function runMany(): Promise<boolean> {
@@ -65,7 +68,7 @@ async function runMany(): Promise<boolean> {
   let next = options.seed;
 
   const work = async (): Promise<void> => {
-    const thread = new Thread();
+    const thread = new Thread(kind);
     while (next < options.seed + options.seeds && performance.now() < deadline) {
       const seed = next++;
       const { failure, millis, digest, blocks } = await thread.run({ seed, kind });

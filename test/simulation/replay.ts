@@ -1,10 +1,11 @@
-import type { RunKind } from './scenario.ts';
+import type { SeedKind } from './threads.ts';
 
-const FLAGS: Readonly<Record<RunKind, string>> = {
+const FLAGS: Readonly<Record<SeedKind, string>> = {
   replicaSets: '',
   sharded: ' --sharded',
   maintained: ' --maintained',
   maintainedSharded: ' --sharded --maintained',
+  archive: ' --archive',
   seeded: ' --seeded',
   parallel: ' --parallel',
   damaged: ' --damaged',
@@ -12,5 +13,5 @@ const FLAGS: Readonly<Record<RunKind, string>> = {
 };
 
 /** The command that repeats one seed and prints its trace. */
-export const replayCommand = (seed: number, kind: RunKind): string =>
+export const replayCommand = (seed: number, kind: SeedKind): string =>
   `npm run sim -- --seed ${seed}${FLAGS[kind]} --trace`;
