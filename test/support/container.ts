@@ -9,7 +9,7 @@ import { onHost } from './namespaces.ts';
 import { ROOT } from './stack.ts';
 
 const UID = 2000;
-const AS_USER = ['setpriv', `--reuid=${UID}`, `--regid=${UID}`, '--clear-groups'];
+export const AS_USER = ['setpriv', `--reuid=${UID}`, `--regid=${UID}`, '--clear-groups'];
 const PATIENCE = 120_000;
 
 /** The user may be unable to reach the checkout and the builds where they are. */

@@ -38,11 +38,6 @@ export const untilRestore = (
   reached = (status: RestoreStatus): boolean => status.finishedAt !== undefined,
 ): Promise<RestoreStatus> => untilStatus(stack, 'restores', name, reached);
 
-/** PBM saves the oplog from its last backup on. So a backup that ran just before the automatic base would have no range. */
-export async function untilBaseBackup(db: Database): Promise<void> {
-  await new Backups(db).untilSummary(({ lastSuccessful }) => lastSuccessful !== undefined);
-}
-
 export const backUp = (db: Database, name: string): Promise<BackupStatus> => new Backups(db).take(name);
 
 async function untilRestored(db: Database, name: string): Promise<void> {

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DrillStatus } from '../../../src/model/kinds/drill.ts';
 import { applyS3Storage, Backups, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
+import { untilIdle } from '../../support/idle.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import {
   backUp,
@@ -14,7 +15,6 @@ import {
   range,
   startWithStorage,
   timeBetweenMarks,
-  untilBaseBackup,
   WITH_PITR,
 } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
@@ -45,7 +45,7 @@ beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
   await insert(db, 'shop.orders', range(50));
-  await untilBaseBackup(db);
+  await untilIdle(db);
   expect(await run('backup create orders --name first')).toMatch(/^backups\/first Succeeded/);
   pointInTime = await timeBetweenMarks(db, 'first');
   files = await s3.keys('default/');

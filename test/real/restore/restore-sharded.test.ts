@@ -5,6 +5,7 @@ import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import type { Backup } from '../../../src/model/kinds/backup.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
+import { untilIdle } from '../../support/idle.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import {
   backUp,
@@ -16,7 +17,6 @@ import {
   restoreUnderWriter,
   startWithStorage,
   timeBetweenMarks,
-  untilBaseBackup,
   WITH_PITR,
 } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
@@ -45,7 +45,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'orders', { ...SHARDED, ...WITH_PITR });
   await shard('shop.orders');
   for (const [namespace, ids] of Object.entries(BACKED_UP)) await insert(db, namespace, ids);
-  await untilBaseBackup(db);
+  await untilIdle(db);
   await backUp(db, 'first');
   pointInTime = await timeBetweenMarks(db, 'first');
   await db.change({ backup: { storage: 's3' } });

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Collection, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
+import { untilIdle } from '../../support/idle.ts';
 import {
   backUp,
   ONE_MEMBER,
@@ -11,7 +12,6 @@ import {
   restore,
   startWithDisk,
   timeBetweenMarks,
-  untilBaseBackup,
 } from '../../support/restores.ts';
 import type { Stack } from '../../support/stack.ts';
 
@@ -47,7 +47,7 @@ async function hideIndexes(client: MongoClient): Promise<void> {
 beforeAll(async () => {
   stack = await startWithDisk();
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...PITR_ON_DISK });
-  await untilBaseBackup(db);
+  await untilIdle(db);
   await db.withClient(async (client) => {
     await client.db('shop').createCollection('metrics', { timeseries: { timeField: 'at' } });
     await hideIndexes(client);

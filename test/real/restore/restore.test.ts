@@ -6,6 +6,7 @@ import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { SYSTEM_USERNAMES } from '../../../src/model/index.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
+import { untilIdle } from '../../support/idle.ts';
 import {
   backUp,
   clone,
@@ -18,7 +19,6 @@ import {
   restoreDocument,
   startWithStorage,
   timeBetweenMarks,
-  untilBaseBackup,
   untilRestore,
   WITH_PITR,
 } from '../../support/restores.ts';
@@ -35,7 +35,7 @@ beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
   for (const [namespace, ids] of Object.entries(BACKED_UP)) await insert(db, namespace, ids);
-  await untilBaseBackup(db);
+  await untilIdle(db);
   await backUp(db, 'first');
   // The backup now has outdated passwords, and its oplog changes the password of PBM's own user.
   await db.operate({ type: 'RotateUsers' });
