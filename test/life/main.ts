@@ -23,6 +23,7 @@ const { values } = parseArgs({
     configurations: { type: 'string' },
     'drawn-options': { type: 'boolean' },
     'backups-only': { type: 'boolean' },
+    'clients-only': { type: 'boolean', default: false },
     'owner-members': { type: 'string' },
     events: { type: 'string' },
     shards: { type: 'string' },
@@ -68,7 +69,11 @@ async function playScripts(scripts: readonly Script[]): Promise<readonly Script[
     await installMongodb(...buildsFor(script.shape));
     const executable = await releasedExecutable();
     try {
-      const { steps } = await play(script, { say: console.log, ...(executable && { executable }) });
+      const { steps } = await play(script, {
+        say: console.log,
+        clientsOnly: values['clients-only'],
+        ...(executable && { executable }),
+      });
       played.push({ ...script, steps });
       console.log(`PASSED ${argumentsOf(script)}`);
     } catch (error) {

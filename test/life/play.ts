@@ -36,9 +36,9 @@ async function runChange(scenario: Scenario, change: Change, faultsEnded: Promis
 }
 
 /** Returns the events that took effect. */
-async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promise<Step> {
+async function playStep(scenario: Scenario, step: Step): Promise<Step> {
   const { rng, shop, other } = scenario;
-  const period = scenario.beginStep(step);
+  scenario.beginStep(step);
   const starts = step.map((_, index) => sleep(index * (1 + rng.below(6)) * SECOND));
   const missed = new Set<Event>();
   const happen = (index: number, action: () => Promise<void>): Promise<void> =>
@@ -60,6 +60,11 @@ async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promis
   await checkContinuity(scenario);
   await checkSafeRemedies(scenario);
   await checkOwnerInCharge(scenario);
+  return step.filter((event) => !missed.has(event));
+}
+
+async function checkBackups(scenario: Scenario, isLast: boolean): Promise<void> {
+  const { rng, shop, period } = scenario;
   // Each comparison costs a clone, so an uneventful step gets only one.
   const needsLatest = isLast || period.faults.includes('loss');
   if (needsLatest) await checkLatest(scenario);
@@ -67,8 +72,14 @@ async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promis
   await untilRecovered(scenario, shop);
   period.until = Date.now();
   checkProtection(scenario);
-  checkHealth(scenario);
-  return step.filter((event) => !missed.has(event));
+}
+
+async function checkEnd(scenario: Scenario): Promise<void> {
+  await untilJudged(scenario);
+  await followLimitRemedies(scenario);
+  await untilAlertsResolve(scenario);
+  await checkDeletion(scenario);
+  await checkEitherAlone(scenario);
 }
 
 /** Throws if a promise is broken. The message has the arguments that repeat the script. */
@@ -82,14 +93,13 @@ export async function play(script: Script, options: ScenarioOptions): Promise<Re
     for (const [index, step] of script.steps.entries()) {
       place = `step ${index + 1}, ${stepText(step)}`;
       scenario.say(place);
-      steps.push(await playStep(scenario, step, index === script.steps.length - 1));
+      steps.push(await playStep(scenario, step));
+      if (options.clientsOnly) scenario.period.until = Date.now();
+      else await checkBackups(scenario, index === script.steps.length - 1);
+      checkHealth(scenario);
     }
     place = 'the end';
-    await untilJudged(scenario);
-    await followLimitRemedies(scenario);
-    await untilAlertsResolve(scenario);
-    await checkDeletion(scenario);
-    await checkEitherAlone(scenario);
+    if (!options.clientsOnly) await checkEnd(scenario);
     const acknowledgedWrites = scenario.shop.ledger.acknowledged().length;
     return { acknowledgedWrites, comparedRestores: scenario.comparedRestores, steps };
   } catch (error) {

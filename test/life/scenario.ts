@@ -25,6 +25,8 @@ export interface ScenarioOptions {
   readonly say: (line: string) => void;
   /** Another `belay`, such as that of a release. */
   readonly executable?: string;
+  /** Judges what the clients saw, and not the backups. */
+  readonly clientsOnly?: boolean;
 }
 
 const ARCHIVE_INTERVAL = '2s';
