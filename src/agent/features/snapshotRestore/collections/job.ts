@@ -24,6 +24,7 @@ import { withNamespaces } from '../namespaces.ts';
 import { CopyGuard, committedPace } from './guard.ts';
 import { type Attempt, earlierAttempts, type Head, Journal, jobOf, type Result } from './journal.ts';
 import { creationFailure, drop, find, type Live, permanentFailure, retried } from './live.ts';
+import { refuseMidSwap } from './midSwap.ts';
 import { type Differences, OmissionTracker } from './omissions.ts';
 import { publish } from './publish.ts';
 import {
@@ -166,7 +167,13 @@ async function prepareCopies(
   const warnings = new Set<string>();
   // The journal keeps the warnings for an attempt that resumes this one.
   const context: RecoveryContext = { ...run.context, warn: (message) => void warnings.add(message) };
-  const { recover } = run.omissions;
+  const recover: typeof withNamespaces = (own, target, namespaces, work, check) => {
+    const checked: typeof work = async (recovered) => {
+      if (!skipChecks) await refuseMidSwap(recovered, names.from);
+      return work(recovered);
+    };
+    return run.omissions.recover(own, target, namespaces, checked, check);
+  };
   const shares: readonly Share[] = cluster
     ? await recover(context, job, [], ({ client }) => readShares(client, names.from, cluster.shards))
     : [{ source: job.source, selected: names.from, tracked: new Map() }];
