@@ -3,10 +3,12 @@
 /** The agent's replacement of collections and its undo, on plain servers. `BELAY_TEST_VERSION` chooses the release. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Db, type Document, MaxKey } from 'mongodb';
+import { Db, type Document, MaxKey, MongoClient } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
+import { refuseMidSwap } from '../../../src/agent/features/snapshotRestore/collections/midSwap.ts';
 import { recoveryKey } from '../../../src/agent/jobs/store.ts';
 import { makeRng } from '../../../src/base/rng.ts';
+import { MIB } from '../../../src/base/units.ts';
 import { ignoreRefusal } from '../../../src/driver/command.ts';
 import { recordData } from '../../../src/selftest/state.ts';
 import {
@@ -22,6 +24,7 @@ import {
   stopServers,
   visibleNames,
 } from '../../support/collectionJobs.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { releasedModule } from '../../support/release.ts';
 import { range } from '../../support/restores.ts';
 
@@ -36,6 +39,10 @@ const undo = (id: string, by: string, action = 'undo', fields = {}): Job =>
   new Job(['tenant.*'], { kind: 'replaced', action, by, ...fields }, recoveryKey(id));
 
 let tenant: Db;
+
+/** Checks the current data as if it had been recovered from a backup. */
+const checkAsTarget = (name: string): Promise<void> =>
+  refuseMidSwap({ client, namesIn: visibleNames }, [name]);
 
 async function tenantState(): Promise<Document> {
   const entries = [...Object.entries(await recordData(client)), ...Object.entries(await shardKeys('tenant'))];
@@ -211,7 +218,8 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     await expectNoLostWrite(acknowledged, 'stopped');
   });
 
-  test('an undo returns every kind of write up to the rename, byte for byte', async () => {
+  /** Replaces and returns collections under every kind of write. `read` must then give what it gave at the first rename. */
+  async function expectWritesReturned(read: () => Promise<Document>): Promise<readonly string[]> {
     await fill();
     const [keyed, capped] = [
       tenant.collection('keyed'),
@@ -255,12 +263,55 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     beforeCommands(async (sent) => {
       if (last !== undefined || !(sent['dropTarget'] || sent['create']?.includes('replaced'))) return;
       await change();
-      if (sent['dropTarget']) last = await tenantState();
+      if (sent['dropTarget']) last = await read();
     });
     const from = ['tenant.keyed', 'tenant.log'];
-    await replacement('exact', from).run();
+    const job = replacement('exact', from);
+    await job.run();
     await undo('undo', 'exact', 'undo', { from }).run();
+    expect(await read()).toEqual(last);
+    return job.warnings;
+  }
+
+  test('an undo returns every kind of write up to the rename, byte for byte', async () => {
+    expect(await expectWritesReturned(tenantState)).toEqual([]);
+  });
+
+  test('an undo returns documents of 16 MiB that were written just before the rename', async () => {
+    await fill();
+    const [b, text] = [tenant.collection<Document & { _id: number }>('b'), 'x'.repeat(16 * MIB - 30)];
+    let last: Document | undefined;
+    beforeCommands(async (sent) => {
+      if (last !== undefined || !sent['dropTarget']) return;
+      await b.replaceOne({ _id: 1 }, { x: text });
+      await b.updateOne({ _id: 1 }, { $unset: { x: 1 }, $set: { y: text } });
+      await b.updateOne({ _id: 2 }, { $set: { groups: [{ 10: 1, items: range(9_000) }] } });
+      await b.updateOne({ _id: 2 }, [
+        { $set: { groups: [{ 10: 2, items: [7, ...range(5_000).slice(1)] }] } },
+      ]);
+      last = await tenantState();
+    });
+    await replacement('large', ['tenant.b']).run();
+    await undo('undo', 'large', 'undo', { from: ['tenant.b'] }).run();
     expect(await tenantState()).toEqual(last);
+  });
+
+  test('a transaction that begins between two renames does not stall its collection', async () => {
+    await fill();
+    const [b, session] = [tenant.collection('b'), client.startSession()];
+    beforeCommands(async (sent) => {
+      if (sent['to'] !== 'tenant.a' || session.inTransaction()) return;
+      session.startTransaction();
+      await b.insertOne({}, { session });
+      await sleep(600);
+    });
+    await replacement('between', ['tenant.a', 'tenant.b']).run('waiting for transaction', async () => {
+      await b.insertOne({});
+      await session.commitTransaction();
+    });
+    vi.restoreAllMocks();
+    await undo('undo', 'between').run();
+    expect(await b.countDocuments()).toBe(22);
   });
 
   test('a script over all collections stops a swap that waits for a transaction, and an undo', async () => {
@@ -293,6 +344,36 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
   });
 
   if (topology) return;
+
+  // MongoDB 6.0 has the option, and its documented form is ambiguous for field names with dots.
+  test.skipIf(MONGODB.startsWith('6.')).each([
+    ['refuses', 'not a boolean'],
+    ['ignores', false],
+  ])('an undo returns every value if the server %s showRawUpdateDescription', async (_, value) => {
+    const { watch } = MongoClient.prototype;
+    vi.spyOn(MongoClient.prototype, 'watch').mockImplementation(function (
+      this: MongoClient,
+      pipeline,
+      options = {},
+    ) {
+      const change = 'showRawUpdateDescription' in options && { showRawUpdateDescription: value };
+      return watch.call(this, pipeline, { ...options, ...change });
+    });
+    const read = () => tenant.collection('keyed').find().sort({ _id: 1 }).toArray();
+    expect(await expectWritesReturned(read)).toEqual([expect.stringContaining('in another order')]);
+  });
+
+  test.each([1, 10])(
+    'an undo returns the last writes to %d collections with long and odd names',
+    async (count) => {
+      tenant = client.db('tenant');
+      const all = range(count).map((n) => tenant.collection(`${n} é+(a|[\\.${'x'.repeat(200)}`));
+      for (const each of all) await each.insertOne({});
+      await replacement('odd').run('swapping', () => Promise.all(all.map((each) => each.insertOne({}))));
+      await undo('undo', 'odd').run();
+      expect(await Promise.all(all.map((each) => each.countDocuments()))).toEqual(all.map(() => 2));
+    },
+  );
 
   test('a write to a copy at the very moment of its rename fails the restore', async () => {
     await fill();
@@ -362,10 +443,12 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     );
     await expect(released.run()).rejects.toThrow('killed');
     vi.restoreAllMocks();
+    await expect(checkAsTarget('tenant.b')).rejects.toThrow('was swapping collections of tenant');
     await tenant.collection('b').insertOne({ _id: 1 as never });
     const job = replacement('old', ['tenant.a', 'tenant.b']);
     await job.run();
     expect([job.warnings, (await marks()).length]).toEqual([[expect.stringContaining('did not fit')], 1]);
+    await checkAsTarget('tenant.b');
     await expect(undo('narrow', 'old', 'undo', { from: ['tenant.a'] }).run()).rejects.toThrow(
       'was not selected',
     );
@@ -393,6 +476,10 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     await (await interrupt('cancelled')).cancel();
     expect(await marked()).toEqual(['series']);
     await interrupt('lost');
+    await expect(checkAsTarget('tenant.*')).rejects.toThrow(
+      /swapping tenant.a and tenant.b; choose position \d/,
+    );
+    await checkAsTarget('tenant.series');
     expect(await undo('drop', 'lost', 'drop').run()).toContain('its swap is unfinished');
     expect(await marked()).toEqual(['b', 'series', 'series']);
     await new Job(['tenant.a', 'tenant.b'], {

@@ -1,5 +1,5 @@
 /** Reads what has happened to the collections of a swap, from a change stream. */
-import type { MongoClient, UUID } from 'mongodb';
+import { type Document, type MongoClient, MongoServerError, type UUID } from 'mongodb';
 import { hasCode } from '../../../../base/error.ts';
 import { BATCH_DOCUMENTS, RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
 import { RawDocument } from '../../../../collections/rawDocument.ts';
@@ -8,10 +8,16 @@ import { type ChangeEvent, eventsBetween } from '../../../../migration/feed/chan
 import { ENLARGE_OPLOG } from '../../../../protocol/copySpace.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
 import { permanentFailure, write } from './live.ts';
+import { UnknownDiff } from './updateDiff.ts';
 
 const WRITES = ['insert', 'update', 'replace', 'delete'];
+/** It is undocumented, but only it gives the order of an updated document's fields. */
+const RAW_UPDATES = 'showRawUpdateDescription';
+/** MongoDB filters the oplog itself by up to this many names. */
+const FEW_NAMES = 16;
 
 export interface Change {
+  readonly timestamp: bigint;
   readonly namespace: string;
   /** Of the collection, in hex. */
   readonly uuid: string;
@@ -33,6 +39,7 @@ export async function markOplog(client: MongoClient): Promise<bigint> {
 }
 
 function changeOf({
+  clusterTime,
   ns,
   operationType,
   collectionUUID,
@@ -42,6 +49,7 @@ function changeOf({
   if (isWrite && collectionUUID === undefined)
     throw permanentFailure("this MongoDB release does not name a collection's UUID in a change stream");
   return {
+    timestamp: clusterTime.toBigInt(),
     namespace: `${ns?.db}.${ns?.coll}`,
     uuid: collectionUUID?.toHexString(false) ?? '',
     type: operationType,
@@ -51,28 +59,47 @@ function changeOf({
 
 export interface Watched {
   readonly databases: readonly string[];
-  /** Only the writes to collections with these names are read. */
+  /** The collections whose writes are needed. */
   readonly names: readonly string[];
+  /** Asks for each update's `diff` instead of its `updateDescription`. */
+  readonly usesDiffs: boolean;
 }
 
-/** The changes from `first` to `last`, both included, in batches. */
-export async function* changesBetween(
+/**
+ * A filter on `ns` saves the server from turning other entries into events, but it compares each entry with every name. So many
+ * names are looked up afterwards, in a computed field.
+ */
+function pipelineOf({ databases, names, usesDiffs }: Watched): Document[] {
+  const description = usesDiffs ? { diff: '$rawUpdateDescription.diff' } : '$updateDescription';
+  const update = { $cond: [{ $eq: ['$operationType', 'update'] }, description, '$$REMOVE'] };
+  const raw = [{ key: '$documentKey', document: '$fullDocument', update }];
+  const isWatched = (field: string): Document => ({
+    $match: { $or: [{ [field]: { $in: names } }, { operationType: { $nin: WRITES } }] },
+  });
+  return [
+    ...(databases.length <= FEW_NAMES ? [{ $match: { 'ns.db': { $in: databases } } }] : []),
+    ...(names.length <= FEW_NAMES ? [isWatched('ns.coll')] : []),
+    {
+      $project: {
+        clusterTime: 1,
+        operationType: 1,
+        ns: 1,
+        collectionUUID: 1,
+        raw,
+        name: { $toString: '$ns.coll' },
+      },
+    },
+    isWatched('name'),
+  ];
+}
+
+async function* readBatches(
   client: MongoClient,
-  { databases, names }: Watched,
+  watched: Watched,
   first: bigint,
   last: bigint,
 ): AsyncGenerator<readonly Change[]> {
-  const update = {
-    $cond: [{ $eq: ['$operationType', 'update'] }, { diff: '$rawUpdateDescription.diff' }, '$$REMOVE'],
-  };
-  const raw = [{ key: '$documentKey', document: '$fullDocument', update }];
-  const $or = [{ 'ns.coll': { $in: names } }, { operationType: { $nin: WRITES } }];
-  const pipeline = [
-    { $match: { 'ns.db': { $in: databases }, $or } },
-    { $project: { clusterTime: 1, operationType: 1, ns: 1, collectionUUID: 1, raw } },
-  ];
-  // The documented description of an update is ambiguous for dotted field names, and lacks the order of the fields.
-  const query = { pipeline, options: { showRawUpdateDescription: true } };
+  const query = { pipeline: pipelineOf(watched), options: watched.usesDiffs ? { [RAW_UPDATES]: true } : {} };
   const source = { client, isRouter: await isRouter(client), isExpanded: true, query };
   let [batch, bytes] = [[] as Change[], 0];
   try {
@@ -83,6 +110,7 @@ export async function* changesBetween(
       [batch, bytes] = [[], 0];
     }
   } catch (error) {
+    if (error instanceof MongoServerError && error.message.includes(RAW_UPDATES)) throw new UnknownDiff();
     if (hasCode(error, 'SourceHistoryLost'))
       throw permanentFailure(`the oplog was overwritten before the swap had read it; ${ENLARGE_OPLOG}`);
     if (hasCode(error, 'SourceUnreachable'))
@@ -90,4 +118,21 @@ export async function* changesBetween(
     throw error;
   }
   if (batch.length > 0) yield batch;
+}
+
+/** The changes from `first` to `last`, both included. The next batch is read while the caller applies one. */
+export async function* changesBetween(
+  ...range: Parameters<typeof readBatches>
+): AsyncGenerator<readonly Change[]> {
+  const batches = readBatches(...range);
+  try {
+    for (let batch = await batches.next(); !batch.done; ) {
+      const next = batches.next();
+      next.catch(() => {});
+      yield batch.value;
+      batch = await next;
+    }
+  } finally {
+    void batches.return(undefined).catch(() => {});
+  }
 }

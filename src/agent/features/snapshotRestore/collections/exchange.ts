@@ -11,7 +11,8 @@ import { sizeOf } from '../../../../collections/cursor.ts';
 import type { Id } from '../../../../collections/ids.ts';
 import { differingFields } from '../../../../collections/options.ts';
 import { unless } from '../../../../driver/command.ts';
-import { type Change, changesBetween, markOplog, type Watched } from './changes.ts';
+import { catchUp, DISCARD, MAX_LAG } from './catchUp.ts';
+import { type Change, changesBetween, isRouter, markOplog, type Watched } from './changes.ts';
 import { copyOf, definitionOf, shardingOf } from './commands.ts';
 import { buildIndexes } from './copy.ts';
 import { changedCopy, checkCollection, checkDocuments, copyIn, recordChecksum } from './copyChecks.ts';
@@ -31,17 +32,21 @@ import { renameCommand, storedAt, type Task } from './place.ts';
 import { isSelected } from './selection.ts';
 import { keptName, setExpiry } from './swap.ts';
 import { UndoCopy } from './undoCopy.ts';
+import { UnknownDiff } from './updateDiff.ts';
 import { setZones, zonesOf } from './zones.ts';
 
 /** Long work reads the changes this often, so that its own writes do not push them out of the oplog. */
 const FOLLOW_EVERY: Millis = 3 * SECOND;
-/** A rename may follow a check by this much. */
+/** A rename may follow a reading by this much, or by the time that the reading took. */
 const CHECK_AGE: Millis = SECOND;
-/** The swap begins after this many readings of the changes, even if the last one was slow. */
-const MAX_ROUNDS = 10;
+/** How often changed definitions are prepared again. */
+const MAX_ROUNDS = 20;
+/** How often a sharded swap pauses for long transactions. They may be other tenants', and never cease. */
+const MAX_TRANSACTION_WAITS = 3;
 /** With NamespaceExists: the name has another collection than expected. */
 const OUTDATED = [...REPLACED, 48];
-const DISCARD = 'to replace it without an undo, set previousData to Discard (--previous-data discard)';
+const INEXACT_ORDER =
+  'this MongoDB release does not describe its updates exactly, so after an undo, documents that were updated during this restore may have their fields in another order';
 
 interface Entry extends Task {
   step: Step;
@@ -67,12 +72,16 @@ export class Exchange {
   readonly #entries: readonly Entry[];
   /** By the names of the live collection and of both copies. */
   readonly #byNamespace: ReadonlyMap<string, Entry>;
-  readonly #watched: Watched;
+  /** Those whose writes have not been read up to their rename. */
+  #followed: readonly Entry[];
   /** Those that must be looked at before the next rename. */
   readonly #due = new Set<Entry>();
   readonly #first: Task;
   #readUntil: bigint | undefined;
   #readAt: Millis = 0;
+  #lag: Millis = 0;
+  #usesDiffs = true;
+  #transactionWaits = 0;
   #hasBegun = false;
 
   constructor(tasks: readonly [Task, ...Task[]]) {
@@ -90,8 +99,7 @@ export class Exchange {
         ]),
       ),
     );
-    const names = new Set(this.#entries.flatMap(({ name, step }) => [name, step.copy]));
-    this.#watched = { databases: this.#journal.attempt.databases, names: [...names] };
+    this.#followed = this.#entries;
   }
 
   /** A refusal before the first rename is thrown. Later ones become the `obstacle` of their steps. */
@@ -252,7 +260,14 @@ export class Exchange {
 
   async #keepUp(): Promise<void> {
     this.#first.advance();
-    if (this.#readUntil !== undefined && this.#isOlderThan(FOLLOW_EVERY)) await this.#readChanges();
+    if (this.#readUntil !== undefined && this.#isOlderThan(FOLLOW_EVERY)) await this.#catchUp(MAX_LAG);
+  }
+
+  /** A half swapped selection does not wait for that. */
+  #catchUp(goal: Millis): Promise<void> {
+    return this.#hasBegun
+      ? this.#readChanges()
+      : catchUp(goal, (check) => this.#readChanges(check), this.#first.waiting);
   }
 
   async #saveProgress(readUntil: bigint): Promise<void> {
@@ -260,15 +275,44 @@ export class Exchange {
     [this.#readUntil, this.#readAt] = [readUntil, performance.now()];
   }
 
-  async #readChanges(): Promise<void> {
+  #watched(): Watched {
+    const { attempt } = this.#journal;
+    const names = this.#followed.flatMap(({ name, step, undoCopy }) =>
+      undoCopy ? [step.copy, name] : step.copy,
+    );
+    return {
+      databases: attempt.databases,
+      names,
+
+      usesDiffs: this.#usesDiffs,
+    };
+  }
+
+  async #readChanges(afterBatch?: () => void): Promise<void> {
+    const start = performance.now();
     const now = await markOplog(this.#client);
-    for await (const batch of changesBetween(this.#client, this.#watched, this.#readUntil! + 1n, now)) {
-      await this.#journal.confirm();
-      for (const [entry, changes] of Map.groupBy(batch, ({ namespace }) => this.#byNamespace.get(namespace)))
-        if (entry !== undefined) await this.#follow(entry, changes);
-      this.#first.advance();
+    try {
+      for await (const batch of changesBetween(this.#client, this.#watched(), this.#readUntil! + 1n, now)) {
+        // The changes of a transaction share a timestamp, and may have begun in the previous batch.
+        await this.#saveProgress(batch[0]!.timestamp - 1n);
+        for (const [entry, changes] of Map.groupBy(batch, ({ namespace }) =>
+          this.#byNamespace.get(namespace),
+        ))
+          if (entry !== undefined) await this.#follow(entry, changes);
+        this.#first.advance();
+        afterBatch?.();
+      }
+    } catch (error) {
+      if (!(error instanceof UnknownDiff)) throw error;
+      if (!this.#usesDiffs)
+        throw permanentFailure(`this MongoDB release describes updates in an unknown form; ${DISCARD}`);
+      this.#usesDiffs = false;
+      await this.#journal.confirm({ $addToSet: { notes: INEXACT_ORDER } });
+      return this.#readChanges(afterBatch);
     }
     await this.#saveProgress(now);
+    this.#followed = this.#followed.filter(({ isRenamed }) => !isRenamed);
+    this.#lag = this.#readAt - start;
   }
 
   async #follow(entry: Entry, changes: readonly Change[]): Promise<void> {
@@ -299,6 +343,7 @@ export class Exchange {
   /** One of them could hold up a later rename, and leave the collections half swapped meanwhile. */
   async #awaitTransactions(): Promise<void> {
     let open = await longTransactions(this.#client);
+    if (open.length > 0) this.#transactionWaits++;
     for (const end = performance.now() + TRANSACTION_LIMIT; open.length > 0 && performance.now() < end; ) {
       this.#first.waiting(`waiting for ${formatList(open)}`);
       await sleep(LOCK_PAUSE);
@@ -322,13 +367,12 @@ export class Exchange {
     for (let round = 1; ; round++) {
       await this.#prepareDue();
       await this.#awaitIndexBuilds();
-      const start = performance.now();
-      await this.#readChanges();
+      await this.#catchUp(FOLLOW_EVERY);
       const [changing] = this.#due;
-      if (changing === undefined && (round >= MAX_ROUNDS || performance.now() - start < FOLLOW_EVERY)) return;
-      if (round > 2 * MAX_ROUNDS)
+      if (changing === undefined) return;
+      if (round > MAX_ROUNDS)
         throw permanentFailure(
-          `an application keeps changing the definition of ${changing?.step.to}; stop that, and try again`,
+          `an application keeps changing the definition of ${changing.step.to}; stop that, and try again`,
         );
     }
   }
@@ -342,7 +386,11 @@ export class Exchange {
     const isPending = (): boolean =>
       !entry.isRenamed && entry.target !== undefined && entry.step.obstacle === undefined;
     return untilLocked(this.#client, entry.waiting, async () => {
-      if (isPending() && (this.#due.size > 0 || this.#isOlderThan(CHECK_AGE))) await this.#settle();
+      if (!isPending()) return true;
+      // A sharded rename cannot be withdrawn, so the collection's clients would queue behind it until a transaction ends.
+      if (entry.copying && this.#transactionWaits < MAX_TRANSACTION_WAITS && (await isRouter(this.#client)))
+        await this.#awaitTransactions();
+      if (this.#due.size > 0 || this.#isOlderThan(Math.max(CHECK_AGE, this.#lag))) await this.#settle();
       if (!isPending()) return true;
       if (!this.#hasBegun) await this.#markStart();
       entry.swapping();

@@ -1,5 +1,6 @@
 /** The copy of a live collection that an undo returns. It follows the collection's changes up to the rename that drops that. */
 import { type Db, type Document, UUID } from 'mongodb';
+import type { Bytes } from '../../../../base/units.ts';
 import {
   addDocument,
   type Checksum,
@@ -29,10 +30,10 @@ import { withoutExpiry } from './expiry.ts';
 import type { Step } from './journal.ts';
 import { permanentFailure, REPLACED, write } from './live.ts';
 import { writeAll } from './move.ts';
-import { applyDiff, unknownUpdate } from './updateDiff.ts';
+import { applyDescription, applyDiff, UnknownDiff } from './updateDiff.ts';
 
 /** The most documents that are changed together. */
-const MAX_GROUP = 500;
+const MAX_GROUP = 2_000;
 
 const keyIn = (document: Buffer): string => keyOf(idOf(document));
 const anyOf = (ids: readonly Id[]): Document => ({ _id: { $in: ids.map(idValue) } });
@@ -50,9 +51,19 @@ const withIds = async (collection: Copy, ids: readonly Id[]): Promise<readonly B
 /** Null after a deletion, and undefined after an update of an unknown document. */
 function after(document: Buffer | null | undefined, change: RawDocument): Buffer | null | undefined {
   if (!change.has('update')) return change.has('document') ? change.document('document').bytes : null;
-  if (!change.document('update').has('diff')) throw unknownUpdate();
-  return document && applyDiff(new RawDocument(document), change.document('update').document('diff')).bytes;
+  const update = change.document('update');
+  if (update.has('updatedFields'))
+    return document && applyDescription(new RawDocument(document), update).bytes;
+  if (!update.has('diff')) throw new UnknownDiff();
+  return document && applyDiff(new RawDocument(document), update.document('diff')).bytes;
 }
+
+const DOCUMENT = 3;
+const statementOf = (document: Buffer): Buffer =>
+  RawDocument.of([
+    { name: 'q', type: DOCUMENT, value: idOf(document) },
+    { name: 'u', type: DOCUMENT, value: document },
+  ]).bytes;
 
 /** Splits documents so that each part fits into one command. */
 function partsOf(documents: readonly Buffer[]): readonly Buffer[][] {
@@ -72,7 +83,11 @@ export class UndoCopy {
   readonly #copy: Copy;
   readonly #live: Copy;
   /** The size of the largest document so far. It limits how many are in memory. */
-  #largest = 1;
+  #largest: Bytes | undefined;
+  /** `apply` has inserted documents, which `fill` may come across. */
+  #hasInserted = false;
+  #inserter: ReturnType<typeof inserter> | undefined;
+  #updateOptions: Promise<Document> | undefined;
 
   constructor(db: Db, step: Step, checksum?: Checksum) {
     this.step = step;
@@ -90,7 +105,7 @@ export class UndoCopy {
   }
 
   #count(added: readonly Buffer[], removed: readonly Buffer[] = []): void {
-    for (const { length } of added) this.#largest = Math.max(this.#largest, length);
+    for (const { length } of added) this.#largest = Math.max(this.#largest ?? 0, length);
     if (this.checksum === undefined) return;
     for (const document of added) addDocument(this.checksum, document);
     for (const document of removed) removeDocument(this.checksum, document);
@@ -99,8 +114,8 @@ export class UndoCopy {
   /** A duplicate is another version of the document, which the later changes correct. */
   async #insert(documents: readonly Buffer[]): Promise<void> {
     for (const part of partsOf(documents)) {
-      const insert = await inserter(this.#copy, this.step.definition.options, { ordered: false });
-      const refused = await insert(part);
+      this.#inserter ??= inserter(this.#copy, this.step.definition.options, { ordered: false });
+      const refused = await (await this.#inserter)(part);
       const failure = refused.find(({ error }) => error.code !== DUPLICATE_KEY);
       if (failure !== undefined) throw failure.error;
       this.#count(
@@ -120,15 +135,12 @@ export class UndoCopy {
   /** Returns false if the server has refused one, such as a document with a new shard key. */
   async #replace(documents: readonly Buffer[]): Promise<boolean> {
     const { db, name } = this.#copy;
-    const statementOf = (document: Buffer): Buffer =>
-      RawDocument.from({ q: {}, u: {} })
-        .with('q', new RawDocument(idOf(document)))
-        .with('u', new RawDocument(document)).bytes;
     for (const part of partsOf(documents)) {
+      this.#updateOptions ??= keepEmptyTimestamps(db, name);
       const { n } = await write(db, {
         update: name,
         bypassDocumentValidation: !hasConstraint(this.step.definition.options),
-        ...(await keepEmptyTimestamps(db, name)),
+        ...(await this.#updateOptions),
         ...rawArray('updates', Buffer.concat(part.map(statementOf))),
       });
       if (n !== part.length) return false;
@@ -142,6 +154,16 @@ export class UndoCopy {
     const [twice] = [...Map.groupBy(documents, keyIn).values()].find(({ length }) => length > 1) ?? [];
     if (twice === undefined) return documents;
     throw permanentFailure(`several documents of ${this.step.to} have the _id ${formatId(idOf(twice))}`);
+  }
+
+  /** Leaves out most of the documents that the copy has, because the server is slow to refuse duplicates. */
+  async #missing(sorted: readonly Buffer[]): Promise<readonly Buffer[]> {
+    const ends = [idOf(sorted[0]!), idOf(sorted.at(-1)!)];
+    if (!this.#hasInserted || !ends.every(isRangeBound)) return sorted;
+    const [$gte, $lte] = ends.map(idValue);
+    const query = { filter: { _id: { $gte, $lte } }, projection: { _id: 1 } };
+    const present = new Set((await Array.fromAsync(read(this.#copy, query))).flat().map(keyIn));
+    return sorted.filter((document) => !present.has(keyIn(document)));
   }
 
   /**
@@ -160,7 +182,7 @@ export class UndoCopy {
         if (last?.equals(id)) await this.#current([id]);
         last = id;
       }
-      await this.#insert(batch);
+      await this.#insert(await this.#missing(batch));
       if (!(await goesOn(batch)) && !isCapped && isRangeBound(last!) && !from?.equals(last!)) return last!;
     }
     return null;
@@ -171,7 +193,10 @@ export class UndoCopy {
     const byDocument = [...Map.groupBy(writes, (change) => keyIn(change.document('key').bytes)).values()];
     while (byDocument.length > 0)
       await this.#change(
-        byDocument.splice(0, Math.min(MAX_GROUP, Math.ceil((16 * RESTORE_BATCH_BYTES) / this.#largest))),
+        byDocument.splice(
+          0,
+          Math.min(MAX_GROUP, Math.ceil((16 * RESTORE_BATCH_BYTES) / (this.#largest ?? RESTORE_BATCH_BYTES))),
+        ),
       );
   }
 
@@ -196,6 +221,7 @@ export class UndoCopy {
       await this.#insert(now);
     }
     const unknown = await this.#current(results.flatMap(({ id, next }) => (next === undefined ? id : [])));
+    this.#hasInserted = true;
     await this.#insert([
       ...results.flatMap(({ old, next }) => (next && old.length === 0 ? [next] : [])),
       ...unknown,

@@ -1,0 +1,37 @@
+/** Decides how long the copies for an undo chase an application's writes. */
+import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { permanentFailure } from './live.ts';
+
+/** A swap can begin with this lag, because a rename ends the writes that a copy has to follow. */
+export const MAX_LAG: Millis = 30 * SECOND;
+const NO_GAIN_LIMIT: Millis = 5 * MINUTE;
+export const DISCARD = 'to replace it without an undo, set previousData to Discard (--previous-data discard)';
+
+/**
+ * Repeats `read` until it takes less than `goal`, or an acceptable time that no longer falls. Each call applies the writes up to
+ * its start, so its duration is the lag. It must call `check` after each batch, which fails once the lag has stayed too high.
+ */
+export async function catchUp(
+  goal: Millis,
+  read: (check: () => void) => Promise<void>,
+  waiting: (reason: string) => void,
+  now = (): Millis => performance.now(),
+): Promise<void> {
+  let [least, deadline] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+  const check = (): void => {
+    if (now() > deadline)
+      throw permanentFailure(
+        `for ${formatDuration(NO_GAIN_LIMIT)}, applications wrote to the selection faster than Belay could copy it for an undo; try again with fewer writes or collections or, ${DISCARD}`,
+      );
+  };
+  for (; ; check()) {
+    const start = now();
+    await read(check);
+    const lag = now() - start;
+    if (lag < goal || (lag < MAX_LAG && lag > 0.9 * least)) return;
+    if (lag < least) [least, deadline] = [lag, now() + lag + NO_GAIN_LIMIT];
+    waiting(
+      `copying the writes of the last ${formatDuration(Math.round(lag / SECOND) * SECOND)} for an undo`,
+    );
+  }
+}
