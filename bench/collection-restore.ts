@@ -66,7 +66,9 @@ async function measureProofs(database: Database, proxy: CountingProxy): Promise<
 export async function fill(collection: Collection, megabytes: number): Promise<void> {
   for (let done = 0; done < megabytes; done += 4)
     await collection.insertMany(
-      range((4 * MIB) / FILLER_BYTES).map(() => ({ data: randomBytes(FILLER_BYTES) })),
+      range(Math.ceil((Math.min(4, megabytes - done) * MIB) / FILLER_BYTES)).map(() => ({
+        data: randomBytes(FILLER_BYTES),
+      })),
       { writeConcern: { w: 1 } },
     );
 }

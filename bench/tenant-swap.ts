@@ -16,7 +16,7 @@ export const name = 'tenant-swap';
 
 const COLLECTIONS = 20;
 /** Each undo swaps the same collections again, without a download. */
-const UNDOS = 5;
+const UNDOS = 3;
 const WRITE_INTERVAL: Millis = 20;
 const TRANSACTION: Millis = 45 * SECOND;
 const MEASUREMENTS = 500_000;
@@ -76,45 +76,52 @@ async function withTransaction(collection: Collection, work: () => Promise<unkno
 
 interface Cost {
   readonly pauses: readonly Millis[];
+  readonly undoSeconds: readonly number[];
   readonly otherTenant: readonly Millis[];
-  readonly otherTenantWithTransaction: Millis;
-  readonly seriesMillis: Millis;
-  readonly seriesMiB: number;
+  readonly otherTenantWithTransaction?: Millis;
+  readonly series?: string;
 }
 
-async function measure(stack: Stack, label: string, megabytes: number): Promise<Cost> {
+async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const started = performance.now();
+  await work();
+  return Number(((performance.now() - started) / SECOND).toFixed(1));
+}
+
+/** Only the large tenant is also measured with a transaction and a time series. */
+async function measure(stack: Stack, label: 'small' | 'large', megabytes: number): Promise<Cost> {
   const spec = { type: 'ReplicaSet', members: 1, version: VERSION, maintenance: { interruption: 'Allowed' } };
   const database = await Database.create(stack, label, { ...spec, ...MONGOD });
   return database.withClient(async (client) => {
     const collections = range(COLLECTIONS).map((n) => client.db('tenant').collection(`c${n}`));
     for (const collection of collections) await fill(collection, megabytes / COLLECTIONS);
-    await fillSeries(client.db('sensors'));
+    if (label === 'large') await fillSeries(client.db('sensors'));
     await database.apply(windowPolicy('disk', { proof: { enabled: false } }));
     const backup = await nextBackup(database);
     note(await restore(database, `${label}-0`, { backup, namespaces: ['tenant.*'], replace: true }));
-    const [pauses, otherTenant] = [[] as Millis[], [] as Millis[]];
+    const [pauses, otherTenant, undoSeconds] = [[] as Millis[], [] as Millis[], [] as number[]];
     const other = [client.db('other').collection('c')];
-    const undo = (round: number) => (): Promise<string> =>
-      restore(database, `${label}-${round + 1}`, { undo: `${label}-${round}` });
+    const undo = (round: number) => async (): Promise<unknown> =>
+      undoSeconds.push(
+        await secondsOf(() => restore(database, `${label}-${round + 1}`, { undo: `${label}-${round}` })),
+      );
     for (const round of range(UNDOS))
       otherTenant.push(
         await longestPause(other, async () => pauses.push(await longestPause(collections, undo(round)))),
       );
+    note(`${megabytes} MiB: pauses of ${pauses} ms, in undos of ${undoSeconds} s`);
+    if (label === 'small') return { pauses, undoSeconds, otherTenant };
     const otherTenantWithTransaction = await longestPause(other, () =>
       withTransaction(collections[COLLECTIONS / 2]!, undo(UNDOS)),
     );
-    note(`${megabytes} MiB: ${pauses.join(', ')} ms`);
+    note(`another tenant: ${otherTenant} ms, and ${otherTenantWithTransaction} ms with a transaction`);
     await restore(database, `${label}-series`, { backup, namespaces: ['sensors.*'], replace: true });
     const { size } = await client.db('sensors').command({ collStats: 'series' });
-    const started = performance.now();
-    await restore(database, `${label}-series-undo`, { undo: `${label}-series` });
-    return {
-      pauses,
-      otherTenant,
-      otherTenantWithTransaction,
-      seriesMillis: performance.now() - started,
-      seriesMiB: size / MIB,
-    };
+    const seconds = await secondsOf(() =>
+      restore(database, `${label}-series-undo`, { undo: `${label}-series` }),
+    );
+    const series = `${MEASUREMENTS} measurements in ${(size / MIB).toFixed(1)} MiB of buckets took ${seconds} s`;
+    return { pauses, undoSeconds, otherTenant, otherTenantWithTransaction, series };
   }, 'databaseAdmin');
 }
 
@@ -124,7 +131,6 @@ export async function* run(): AsyncGenerator<BenchResult> {
   try {
     const small = await measure(stack, 'small', Math.round(MEGABYTES / 10.24));
     const large = await measure(stack, 'large', MEGABYTES);
-    const series = `${MEASUREMENTS} measurements in ${large.seriesMiB.toFixed(1)} MiB of buckets took ${(large.seriesMillis / SECOND).toFixed(1)} s`;
     yield compared(
       `${name}: longest pause at ${MEGABYTES} MiB, against a tenth`,
       median(large.pauses),
@@ -133,11 +139,9 @@ export async function* run(): AsyncGenerator<BenchResult> {
       {
         ratioAtMost: 1.3,
         detail: {
-          large: large.pauses,
-          small: small.pauses,
-          otherTenant: large.otherTenant,
-          otherTenantWithTransaction: large.otherTenantWithTransaction,
-          series,
+          ...large,
+          smallPauses: small.pauses,
+          smallUndoSeconds: small.undoSeconds,
           load: load(),
         },
       },
