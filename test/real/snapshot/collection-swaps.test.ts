@@ -298,20 +298,22 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
 
   test('a transaction that begins between two renames does not stall its collection', async () => {
     await fill();
-    const [b, session] = [tenant.collection('b'), client.startSession()];
+    const session = client.startSession();
+    let second = '';
     beforeCommands(async (sent) => {
-      if (sent['to'] !== 'tenant.a' || session.inTransaction()) return;
+      if (!sent['dropTarget'] || second !== '') return;
+      second = sent['to'] === 'tenant.a' ? 'b' : 'a';
       session.startTransaction();
-      await b.insertOne({}, { session });
+      await tenant.collection(second).insertOne({}, { session });
       await sleep(600);
     });
     await replacement('between', ['tenant.a', 'tenant.b']).run('waiting for transaction', async () => {
-      await b.insertOne({});
+      await tenant.collection(second).insertOne({});
       await session.commitTransaction();
     });
-    vi.restoreAllMocks();
+    expect(session.inTransaction()).toBe(false);
     await undo('undo', 'between').run();
-    expect(await b.countDocuments()).toBe(22);
+    expect(await tenant.collection(second).countDocuments()).toBe(22);
   });
 
   test('a script over all collections stops a swap that waits for a transaction, and an undo', async () => {
