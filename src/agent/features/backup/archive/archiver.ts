@@ -375,6 +375,7 @@ export class Archiver {
       files: await this.#open(),
       member,
       peers: () => role.members.map(client),
+      ...(!role.isPrimary && !this.#goal.soleUploader && { primary: this.#primary(role) }),
       readConcern: 'majority',
       shared: this.#member.shared(),
       sharded,

@@ -16,20 +16,30 @@ interface Upload extends Reading {
   readonly files: StorageFiles;
   readonly member: MongoClient;
   readonly peers: () => readonly MongoClient[];
+  /** For a secondary. It begins no timeline unless the primary has answered, which might continue the old one beside it. */
+  readonly primary?: MongoClient;
   readonly sharded: boolean;
   /** Called after each segment. Returns whether to continue. */
   readonly uploaded: (segment: Segment) => Promise<boolean>;
 }
 
 /** A member that has had an initial sync lacks entries that its peers still have. */
-async function serverWith(entry: Position, { member, peers }: Upload): Promise<MongoClient | undefined> {
+async function serverWith(
+  entry: Position,
+  { member, peers, primary }: Upload,
+): Promise<MongoClient | undefined> {
   if (await hasEntry(member, entry)) return member;
   const oldest = await findPosition(member);
   if (oldest === null || oldest.ts <= entry.ts) return undefined;
   // A peer with both entries proves that they belong to one history.
   const links = async (peer: MongoClient): Promise<MongoClient | undefined> =>
     (await hasEntry(peer, entry)) && (await hasEntry(peer, oldest)) ? peer : undefined;
-  return (await Promise.all(peers().map((peer) => links(peer).catch(() => undefined)))).find(Boolean);
+  // One failed request must not end the restorable range.
+  const askTwice = (peer: MongoClient): Promise<MongoClient | undefined> =>
+    links(peer)
+      .catch(() => links(peer))
+      .catch(() => undefined);
+  return (await Promise.all(peers().map(askTwice))).find(Boolean) ?? (primary && links(primary));
 }
 
 /** Uploads the entries after the known tip. Returns false if no member has the tip's last entry. */
