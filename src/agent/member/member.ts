@@ -316,7 +316,7 @@ export class Member {
   /** Stops the process permanently. An `uncoordinated` stop was not ordered by the control plane. */
   async stop({ uncoordinated = false } = {}): Promise<void> {
     this.#stopsUncoordinated ||= uncoordinated;
-    if (uncoordinated) await this.process.redirectSecondaries();
+    if (uncoordinated) await succeeds(this.process.redirectSecondaries());
     await stopProcess(this.#stopping);
     await this.close();
   }

@@ -15,7 +15,10 @@ export interface StoppingMember {
  * one on a hanging storage could use up a container's grace period.
  */
 export async function stopProcess({ jobs, backups, supervisor }: StoppingMember): Promise<void> {
-  await Promise.all([jobs.stop(), backups.stop(), supervisor.stop()]);
+  const stops = [jobs.stop(), backups.stop(), supervisor.stop()];
+  // A failure of one must not let the agent exit before the last upload.
+  await Promise.allSettled(stops);
+  await Promise.all(stops);
 }
 
 /** Ends all work, and leaves the process as it is. Resolves when a snapshot no longer has it locked. */

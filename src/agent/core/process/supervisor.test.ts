@@ -87,6 +87,15 @@ test('a process is started with its files written first, and is running once its
   expect(supervisor.configVersion).toBe(1);
 });
 
+test('a process is not started if its member was stopped during the preparation', async () => {
+  const control = localProcess('s1', servicePaths(box.path));
+  const launch = vi.spyOn(control, 'launch');
+  const supervisor = supervise({ control });
+  supervisor.setGoal(run(box.script('mongod', LIVES)), true);
+  await supervisor.stop();
+  expect(launch).not.toHaveBeenCalled();
+});
+
 test('fail-static: the process outlives its agent and the next agent adopts it without a restart', async () => {
   const server = box.script('mongod', LIVES);
   const first = supervise();

@@ -430,7 +430,7 @@ export class Supervisor {
       return;
     }
     const executable = await plan.prepare();
-    if (this.#closed) return;
+    if (this.#closed || this.#leaving) return;
     const { version, configVersion, inputs, certificates } = plan;
     const what = { executable, version, configVersion, inputs, certificates };
     const intent = { ...UNKNOWN_RUN, since: clock.now(), ...what, ...this.killed, ...this.crash };
