@@ -16,7 +16,7 @@ import { after, sleep, world } from './world.ts';
 
 export const STAND_INS = {
   openClient: ({ peer, port }: { peer?: string; port?: number }) =>
-    clientOf(world().set.servers.find((server) => server.host === peer || server.port === port)!),
+    clientOf(world().set.servers.find((server) => (peer ? server.host === peer : server.port === port))!),
   keysOf: () => [],
   backupMethods: (member: BackupMember) => [
     snapshotMethod(member),

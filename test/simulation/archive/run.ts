@@ -25,6 +25,15 @@ const CURRENT_WITHIN: Millis = 5 * MINUTE;
 /** An archiver waits ten minutes for the first file of a listing. */
 const LOST_LISTING: Millis = 11 * MINUTE;
 
+/** The events that an orderly stop must cope with. */
+const JUST_BEFORE_STOP = [
+  'an agent is killed',
+  'an agent restarts',
+  'a container restarts',
+  'a storage is down',
+];
+const DURING_STOP = ['a member lags', 'the primary steps down'];
+
 const drawScenario = (rng: Rng) => ({
   members: rng.pick([1, 3]),
   interval: rng.pick([10, 30, 30, 60]) * SECOND,
@@ -94,13 +103,13 @@ class Run {
     }
   }
 
-  async #event(): Promise<void> {
+  async #event(names = Object.keys(EVENTS), latest: Millis = 30 * SECOND): Promise<void> {
     const { rng, storages } = world();
-    await sleep(rng.below(30 * SECOND));
-    const [name, event] = rng.pick(Object.entries(EVENTS));
+    await sleep(rng.below(latest));
+    const name = rng.pick(names);
     const [host, storage, millis] = [rng.pick(this.#hosts), rng.pick(storages), 4 * rng.below(15 * SECOND)];
     log(`EVENT ${name} (${host.name}, ${storage.name}, ${millis} ms)`);
-    await event({ plane: this.#plane, restores: this.#restores, host, storage, millis });
+    await EVENTS[name]!({ plane: this.#plane, restores: this.#restores, host, storage, millis });
   }
 
   /** Waits until each working storage has a write that was acknowledged after the faults. */
@@ -127,20 +136,25 @@ class Run {
       set.primary !== undefined &&
       this.#hosts.every((host) => hasGoal(host) && host.server.isUp && !host.agent?.supervisor.stopping);
     if (!isSteady()) return;
+    const current = workingStorages();
     this.#writePause = SECOND;
-    await sleep(rng.below(10 * SECOND));
+    await sleep(rng.below(5 * SECOND));
+    if (rng.chance(0.5)) await this.#event(JUST_BEFORE_STOP, 0);
+    await until(() => this.#hosts.every(hasGoal), 2 * MINUTE);
+    const meanwhile = rng.chance(0.3) && this.#event(DURING_STOP, 2 * SECOND);
     log('EVENT all members stop');
     const kind = rng.pick(['coordinated', 'uncoordinated'] as const);
     // A coordinated stop does not wait for a member that neither its observer nor a new connection reaches in time.
-    const isSilent = rng.chance(0.2);
-    if (isSilent) rng.pick(this.#hosts).loseMonitoring(5 * SECOND);
+    const losesMonitoring = rng.chance(0.2);
+    const isSilent = losesMonitoring || this.#hosts.some(({ facts }) => !facts?.database);
+    if (losesMonitoring) rng.pick(this.#hosts).loseMonitoring(5 * SECOND);
     world().faults = {
       chance: 0.15,
       left: rng.below(3),
       longestDelay: isSilent && kind === 'coordinated' ? 500 : 8 * SECOND,
     };
     const reports = this.#hosts.flatMap(({ facts }) => archivesIn(facts?.backup));
-    const spread = rng.pick([50, 3 * SECOND]);
+    const spread = rng.pick([50, 3 * SECOND, 20 * SECOND]);
     await Promise.all(
       this.#hosts.map(async (host) => {
         await sleep(200 + rng.below(spread));
@@ -150,10 +164,9 @@ class Run {
     );
     world().faults.left = 0;
     this.#writePause = 10 * SECOND;
-    const complete = await Promise.all(
-      workingStorages().map((storage) => hasArchived(storage, set.acknowledged!)),
-    );
-    for (const [index, { name }] of workingStorages().entries()) {
+    await meanwhile;
+    const complete = await Promise.all(current.map((storage) => hasArchived(storage, set.acknowledged!)));
+    for (const [index, { name }] of current.entries()) {
       // The stop hardly waits for a storage that has been failing, if another one has the writes.
       const isExcused =
         complete.includes(true) && reports.some(({ location, error }) => error && location.includes(name));
