@@ -65,7 +65,7 @@ async function dueWork(api: TestClient, name: string): Promise<readonly string[]
 
 /**
  * Waits until a database, also a deleted one, has no change, operation, backup, proof, check, reading or deletion running or due. That
- * must hold twice in a row, because the end of one can make the next due.
+ * must hold twice in a row, because the end of one can make the next due. It does not wait for the retry of a failed proof.
  */
 export async function untilIdle({
   name,
