@@ -1,0 +1,40 @@
+import * as fs from 'node:fs';
+import { beforeAll, test } from 'vitest';
+import { documentOf } from '../../support/backups.ts';
+import { IMAGE } from '../../support/container.ts';
+import {
+  DATA,
+  EXECUTABLE,
+  prepareMachine,
+  SLOW,
+  SPEC,
+  STORAGE,
+  stopTenTimes,
+} from '../../support/daemonStops.ts';
+import { CONTROL, isolated } from '../../support/namespaces.ts';
+
+isolated('belay up', import.meta.filename, () => {
+  beforeAll(prepareMachine);
+  const command = [
+    EXECUTABLE,
+    'up',
+    '--data',
+    DATA,
+    '--address',
+    CONTROL,
+    '--apply',
+    '/run/belay.yaml',
+    '--bin-dir',
+    IMAGE.mongodb,
+  ];
+  beforeAll(() => {
+    const documents = [...STORAGE, documentOf('MongoDB', 'shop', SPEC)];
+    fs.writeFileSync('/run/belay.yaml', documents.map((each) => JSON.stringify(each)).join('\n---\n'));
+  });
+
+  test('in a container', SLOW, () =>
+    stopTenTimes({ isContainer: true, command: [...command, '--container'] }),
+  );
+
+  test('in a terminal', SLOW, () => stopTenTimes({ command }));
+});
