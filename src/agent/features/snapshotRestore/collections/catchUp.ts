@@ -21,7 +21,7 @@ export async function catchUp(
   const check = (): void => {
     if (now() > deadline)
       throw permanentFailure(
-        `for ${formatDuration(NO_GAIN_LIMIT)}, applications wrote to the selection faster than Belay could copy it for an undo; try again with fewer writes or collections or, ${DISCARD}`,
+        `for ${formatDuration(NO_GAIN_LIMIT)}, applications wrote to the selection faster than Belay could copy it for an undo; try again with fewer writes or collections; ${DISCARD}`,
       );
   };
   for (; ; check()) {

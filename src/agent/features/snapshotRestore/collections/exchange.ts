@@ -276,16 +276,10 @@ export class Exchange {
   }
 
   #watched(): Watched {
-    const { attempt } = this.#journal;
     const names = this.#followed.flatMap(({ name, step, undoCopy }) =>
       undoCopy ? [step.copy, name] : step.copy,
     );
-    return {
-      databases: attempt.databases,
-      names,
-
-      usesDiffs: this.#usesDiffs,
-    };
+    return { databases: this.#journal.attempt.databases, names, usesDiffs: this.#usesDiffs };
   }
 
   async #readChanges(afterBatch?: () => void): Promise<void> {

@@ -84,8 +84,6 @@ export class UndoCopy {
   readonly #live: Copy;
   /** The size of the largest document so far. It limits how many are in memory. */
   #largest: Bytes | undefined;
-  /** `apply` has inserted documents, which `fill` may come across. */
-  #hasInserted = false;
   #inserter: ReturnType<typeof inserter> | undefined;
   #updateOptions: Promise<Document> | undefined;
 
@@ -156,10 +154,10 @@ export class UndoCopy {
     throw permanentFailure(`several documents of ${this.step.to} have the _id ${formatId(idOf(twice))}`);
   }
 
-  /** Leaves out most of the documents that the copy has, because the server is slow to refuse duplicates. */
+  /** Leaves out most of the documents that `apply` has inserted, because the server is slow to refuse duplicates. */
   async #missing(sorted: readonly Buffer[]): Promise<readonly Buffer[]> {
     const ends = [idOf(sorted[0]!), idOf(sorted.at(-1)!)];
-    if (!this.#hasInserted || !ends.every(isRangeBound)) return sorted;
+    if (!ends.every(isRangeBound)) return sorted;
     const [$gte, $lte] = ends.map(idValue);
     const query = { filter: { _id: { $gte, $lte } }, projection: { _id: 1 } };
     const present = new Set((await Array.fromAsync(read(this.#copy, query))).flat().map(keyIn));
@@ -182,7 +180,7 @@ export class UndoCopy {
         if (last?.equals(id)) await this.#current([id]);
         last = id;
       }
-      await this.#insert(await this.#missing(batch));
+      await this.#insert(isCapped ? batch : await this.#missing(batch));
       if (!(await goesOn(batch)) && !isCapped && isRangeBound(last!) && !from?.equals(last!)) return last!;
     }
     return null;
@@ -221,7 +219,6 @@ export class UndoCopy {
       await this.#insert(now);
     }
     const unknown = await this.#current(results.flatMap(({ id, next }) => (next === undefined ? id : [])));
-    this.#hasInserted = true;
     await this.#insert([
       ...results.flatMap(({ old, next }) => (next && old.length === 0 ? [next] : [])),
       ...unknown,
