@@ -1,11 +1,22 @@
 /** Decides how long the copies for an undo chase an application's writes. */
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import { permanentFailure } from './live.ts';
+import { UNRELATED } from '../../../../protocol/restoreCause.ts';
+import { RecoveryFailure } from '../../../jobs/context.ts';
 
 /** A swap can begin with this lag, because a rename ends the writes that a copy has to follow. */
 export const MAX_LAG: Millis = 30 * SECOND;
 const NO_GAIN_LIMIT: Millis = 5 * MINUTE;
-export const DISCARD = 'to replace it without an undo, set previousData to Discard (--previous-data discard)';
+
+/** Only the copy for an undo has failed, so a restore without one would work. */
+export class UndoCopyFailure extends RecoveryFailure {
+  constructor(reason: string) {
+    super(
+      'source',
+      `${reason}; to replace it without an undo, set previousData to Discard (--previous-data discard)`,
+      UNRELATED,
+    );
+  }
+}
 
 /**
  * Repeats `read` until it takes less than `goal`, or an acceptable time that no longer falls. Each call applies the writes up to
@@ -20,8 +31,8 @@ export async function catchUp(
   let [least, deadline] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
   const check = (): void => {
     if (now() > deadline)
-      throw permanentFailure(
-        `for ${formatDuration(NO_GAIN_LIMIT)}, applications wrote to the selection faster than Belay could copy it for an undo; try again with fewer writes or collections; ${DISCARD}`,
+      throw new UndoCopyFailure(
+        `for ${formatDuration(NO_GAIN_LIMIT)}, applications wrote to the selection faster than Belay could copy it for an undo; try again with fewer writes or collections`,
       );
   };
   for (; ; check()) {

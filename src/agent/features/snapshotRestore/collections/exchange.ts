@@ -11,7 +11,7 @@ import { sizeOf } from '../../../../collections/cursor.ts';
 import type { Id } from '../../../../collections/ids.ts';
 import { differingFields } from '../../../../collections/options.ts';
 import { unless } from '../../../../driver/command.ts';
-import { catchUp, DISCARD, MAX_LAG } from './catchUp.ts';
+import { catchUp, MAX_LAG, UndoCopyFailure } from './catchUp.ts';
 import { type Change, changesBetween, isRouter, markOplog, type Watched } from './changes.ts';
 import { copyOf, definitionOf, shardingOf } from './commands.ts';
 import { buildIndexes } from './copy.ts';
@@ -226,8 +226,8 @@ export class Exchange {
     if (fits) return { ...earlier, definition };
     return this.#copy(entry, live, { ...undo, copy: keptName(entry), isBehind: true }).catch(
       (error: unknown) => {
-        throw isRefusal(error)
-          ? permanentFailure(`cannot keep ${undo.to} for an undo: ${error.message}; ${DISCARD}`)
+        throw isRefusal(error) && !(error instanceof UndoCopyFailure)
+          ? new UndoCopyFailure(`cannot keep ${undo.to} for an undo: ${error.message}`)
           : error;
       },
     );
@@ -299,7 +299,7 @@ export class Exchange {
     } catch (error) {
       if (!(error instanceof UnknownDiff)) throw error;
       if (!this.#usesDiffs)
-        throw permanentFailure(`this MongoDB release describes updates in an unknown form; ${DISCARD}`);
+        throw new UndoCopyFailure('this MongoDB release describes updates in an unknown form');
       this.#usesDiffs = false;
       await this.#journal.confirm({ $addToSet: { notes: INEXACT_ORDER } });
       return this.#readChanges(afterBatch);
