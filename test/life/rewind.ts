@@ -74,7 +74,7 @@ export async function rewind(scenario: Scenario, interrupt?: () => Promise<void>
   const restore = (...args: string[]): Promise<string> =>
     create(scenario, 'restores', 'restore', ...args, '--yes');
   const client = await (scenario.owner?.set.connect() ??
-    scenario.site.stack.connect('shop', 'databaseAdmin'));
+    scenario.site.inTurn(() => scenario.site.stack.connect('shop', 'databaseAdmin')));
   await besideNeighbour(scenario, client, async () => {
     let [name, hasEnded, isInterrupted] = ['', false, false];
     await replaceData(scenario, `the tenant with ${flags.join(' ')}`, expected, async () => {

@@ -10,7 +10,9 @@ import type { Scenario } from '../../scenario.ts';
 async function buildAndFollowAlert(scenario: Scenario): Promise<void> {
   const name = scenario.newName('indexed');
   await scenario.asAdmin((client) => client.db('reports').collection(name).insertOne({ a: 1 }));
-  const client = await scenario.site.stack.connect(scenario.shop.name, 'databaseAdmin');
+  const client = await scenario.site.inTurn(() =>
+    scenario.site.stack.connect(scenario.shop.name, 'databaseAdmin'),
+  );
   let hasEnded = false;
   const build = client.db('reports').collection(name).createIndex({ a: 1 });
   void build
