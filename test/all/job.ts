@@ -9,6 +9,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import type { Checkout } from './code.ts';
 import { ROOT, type TestFile } from './files.ts';
 import { type FileResult, readResults } from './record.ts';
 import type { Surroundings } from './sandbox.ts';
@@ -21,9 +22,7 @@ const VITEST = [process.execPath, path.join(ROOT, 'node_modules/vitest/vitest.mj
 const END_WITH_RUN = ['setpriv', '--pdeathsig', 'KILL'];
 const LOGS = 'artifacts/test-logs';
 
-export interface JobOptions {
-  /** See `currentCode`. */
-  readonly code: string;
+export interface JobOptions extends Checkout {
   /** The most passes over a file. */
   readonly passes: number;
 }
@@ -74,7 +73,8 @@ export class Job {
     const failedEarlier = outcomes.slice(0, -1).flatMap(({ failedTests }) => failedTests).length;
     return {
       file: this.file.id,
-      code: this.#options.code,
+      code: this.#options.codeOf(this.file),
+      commit: this.#options.commit,
       passed: last.passed,
       failed: last.failed + failedEarlier,
       skipped: last.skipped - failedEarlier,
@@ -146,7 +146,6 @@ export class Job {
         ...(build && { BELAY_TEST_VERSION: build, BELAY_TEST_PERIODS: 'short' }),
         NODE_COMPILE_CACHE: path.join(ROOT, 'node_modules/.cache/compile'),
         BELAY_KEEP: '1',
-        BELAY_TEST_CODE: this.#options.code,
       },
     });
     fs.closeSync(log);

@@ -1,8 +1,9 @@
 /** `npm run test:all`, `test:area` and `test:ci`: selects whole test files, runs them and sums up. See CONTRIBUTING.md. */
 import { Command, Option } from 'commander';
+import { currentCheckout } from './code.ts';
 import { costOf, saveCosts } from './costs.ts';
 import { TAGS, type TestFile, testFiles } from './files.ts';
-import { currentCode, type FileResult, readResults } from './record.ts';
+import { type FileResult, historyText, readResults } from './record.ts';
 import { runFiles } from './run.ts';
 import { nextRunNumber } from './runNumber.ts';
 import { startOrder } from './schedule.ts';
@@ -30,7 +31,7 @@ const program: Command = new Command('test:all')
   .option('--keep-passed', 'count the files that passed on earlier code')
   .option('--again', 'also run the files that have a result')
   .option('--bail', 'end each slow file at its first failure')
-  .option('--status', 'run nothing')
+  .option('--status', "run nothing, and show each file's last pass and recent failures")
   .option('--list', 'print the selected files')
   .parse();
 const options = program.opts<Options>();
@@ -57,16 +58,18 @@ function selectedFiles(): TestFile[] {
 }
 
 async function runAndReport(files: readonly TestFile[]): Promise<void> {
-  const code = currentCode();
+  const checkout = currentCheckout();
+  const codes = new Map(files.map((file) => [file.id, checkout.codeOf(file)]));
+  const isCurrent = ({ file, code }: FileResult): boolean => code === codes.get(file);
   const ignored = options.again && !options.status ? readResults().length : 0;
   const recorded = (): Map<string, FileResult> =>
-    validResults(readResults().slice(ignored), code, options.keepPassed ?? false);
+    validResults(readResults().slice(ignored), isCurrent, options.keepPassed ?? false);
   const done = recorded();
   const commands = options.status
     ? []
     : await runFiles(
         files.filter(({ id }) => !done.has(id)),
-        { code, passes: options.bail ? 1 : PASSES },
+        { ...checkout, passes: options.bail ? 1 : PASSES },
       );
 
   const all = recorded();
@@ -79,11 +82,13 @@ async function runAndReport(files: readonly TestFile[]): Promise<void> {
   if (options.ci === undefined && !options.status)
     saveCosts(new Map(passed.flatMap(({ file, cost }) => (cost ? [[file, cost]] : []))));
 
+  const history = Map.groupBy(readResults(), ({ file }) => file);
+  for (const { id } of options.status ? files : missing)
+    console.log(`${all.has(id) ? 'run' : 'not run'}: ${id}  ${historyText(history.get(id) ?? [])}`);
   // Errors are repeated here, because a log is often read only from its end.
-  for (const { id } of missing) console.log(`not run: ${id}`);
   for (const { file, errors = [] } of failed) console.log([`failed: ${file}`, ...errors].join('\n'));
   for (const command of commands) console.log(`failed: ${command}`);
-  const onEarlierCode = results.filter((result) => result.code !== code).length;
+  const onEarlierCode = results.filter((result) => !isCurrent(result)).length;
   console.log(
     `files: ${results.length - failed.length} passed (${onEarlierCode} on earlier code), ${failed.length} failed, ${missing.length} not run`,
   );

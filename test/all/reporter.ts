@@ -1,8 +1,11 @@
 /** A Vitest reporter that records each file's result as soon as the file ends. */
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Reporter, SerializedError, TestModule } from 'vitest/node';
 import { ROOT } from './files.ts';
-import { currentCode, saveResult } from './record.ts';
+import { saveResult } from './record.ts';
+
+const VERSIONS = process.env['BELAY_TEST_VERSIONS'];
 
 const describe = (where: string, errors: readonly SerializedError[] = []): string[] =>
   errors.map(({ stack, message, diff = '' }) => `${where}: ${stack ?? message}\n${diff}`.slice(0, 3000));
@@ -13,7 +16,8 @@ const errorsOf = (module: TestModule): string[] => [
 ];
 
 export default class Recorder implements Reporter {
-  private readonly code = process.env['BELAY_TEST_CODE'] ?? currentCode();
+  /** The code and commit of each file. A slow file's `Job` adds them itself. */
+  private readonly versions = VERSIONS ? JSON.parse(readFileSync(VERSIONS, 'utf8')) : {};
 
   onTestModuleEnd(module: TestModule): void {
     this.save(module, module.ok() ? 0 : 1);
@@ -31,9 +35,10 @@ export default class Recorder implements Reporter {
       [...module.children.allTests(state)].length;
     const failed = Math.max(minimumFailed, count('failed'));
     if (failed === 0 && count('pending') > 0) return;
+    const file = path.relative(ROOT, module.moduleId);
     saveResult({
-      file: path.relative(ROOT, module.moduleId),
-      code: this.code,
+      file,
+      ...this.versions[file],
       passed: count('passed'),
       failed,
       skipped: count('skipped'),

@@ -1,6 +1,7 @@
 /** Runs test files: the slow ones each in a process of its own, as many at once as the machine allows. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MIB, SECOND } from '../../src/base/units.ts';
@@ -129,13 +130,23 @@ class Run {
 }
 
 /** Runs the files of a suite that has its own script, and returns that command if it failed. */
-async function runScript(script: string, files: Files): Promise<readonly string[]> {
+async function runScript(
+  script: string,
+  files: Files,
+  { codeOf, commit }: JobOptions,
+): Promise<readonly string[]> {
   if (files.length === 0) return [];
+  // The reporter records these, also if files are edited during the run.
+  const versions = `${os.tmpdir()}/belay-test-versions-${process.pid}.json`;
+  const entries = files.map((file) => [file.path, { code: codeOf(file), commit }]);
+  writeFileSync(versions, JSON.stringify(Object.fromEntries(entries)));
+  const env = { ...process.env, BELAY_TEST_VERSIONS: versions };
   const args = ['run', '--silent', script, '--', ...files.map(({ path }) => path), ...REPORTERS];
   const [code] = await once(
-    spawn('npm', args, { cwd: ROOT, stdio: ['ignore', 'inherit', 'inherit'] }),
+    spawn('npm', args, { cwd: ROOT, env, stdio: ['ignore', 'inherit', 'inherit'] }),
     'exit',
   );
+  rmSync(versions);
   return code === 0 ? [] : [`npm run ${script}`];
 }
 
@@ -149,13 +160,11 @@ async function runScheduled(files: Files, options: JobOptions): Promise<readonly
 
 /** Returns the commands and installations that failed, which they can also do outside any test. */
 export async function runFiles(files: Files, options: JobOptions): Promise<readonly string[]> {
-  // The reporters record under this id, also if files are edited during the run.
-  process.env['BELAY_TEST_CODE'] = options.code;
   const of = (...suites: readonly Suite[]): Files => files.filter(({ suite }) => suites.includes(suite));
   return [
-    ...(await runScript('test', of('fast'))),
+    ...(await runScript('test', of('fast'), options)),
     ...(await runScheduled(of('real', 'kubernetes'), options)),
-    ...(await runScript('test:systemd', of('systemd'))),
-    ...(await runScript('test:image', of('image'))),
+    ...(await runScript('test:systemd', of('systemd'), options)),
+    ...(await runScript('test:image', of('image'), options)),
   ];
 }

@@ -4,6 +4,7 @@ import { buildOf } from '../support/mongodb.ts';
 import { newRecord } from './costs.ts';
 import { ROOT, TAGS, testFiles } from './files.ts';
 import { seriesIn } from './header.ts';
+import { historyText } from './record.ts';
 import { ciFiles, cpuSecondsOf, partOf, SHARES, validResults } from './selection.ts';
 
 const read = (name: string) => readFileSync(`${ROOT}/${name}`, 'utf8');
@@ -69,6 +70,7 @@ test.each(['0/3', '4/3', '2', 'a/b', '1/0'])('--part %s is refused', (part) => {
   expect(() => partOf([], part)).toThrow('like 2/4');
 });
 
+const isNew = ({ code }: { code: string }) => code === 'new';
 const results = [
   result('passed', 'new'),
   result('failed', 'new', 1),
@@ -78,13 +80,19 @@ const results = [
 ];
 
 test('a failure on this code stays, and results on other code do not count', () => {
-  expect([...validResults(results, 'new', false).values()]).toEqual(results.slice(0, 2));
+  expect([...validResults(results, isNew, false).values()]).toEqual(results.slice(0, 2));
 });
 
 test('--keep-passed counts a pass on other code, unless the file has failed since', () => {
-  expect([...validResults(results, 'new', true).keys()].sort()).toEqual([
+  expect([...validResults(results, isNew, true).keys()].sort()).toEqual([
     'failed',
     'passed',
     'passed before',
   ]);
+});
+
+test("--status shows a file's last pass and its recent failures", () => {
+  const runs = [0, 1, 0, 1].map((failed, n) => ({ ...result('file', '', failed), commit: `c${n}` }));
+  expect(historyText(runs)).toBe('passed at c2; failed 2 of the last 4 runs, at c1, c3');
+  expect(historyText([])).toBe('never passed');
 });

@@ -40,11 +40,11 @@ export function partOf<T>(files: readonly T[], part: string): T[] {
 /** The last result of each file on this code. With `keepPassed`, also a last result on other code if it is a pass. */
 export function validResults(
   results: readonly FileResult[],
-  code: string,
+  isCurrent: (result: FileResult) => boolean,
   keepPassed: boolean,
 ): Map<string, FileResult> {
   const last = (some: readonly FileResult[]): Map<string, FileResult> =>
     new Map(some.map((result) => [result.file, result]));
   const earlier = keepPassed ? [...last(results).values()].filter(({ failed }) => failed === 0) : [];
-  return last([...earlier, ...results.filter((result) => result.code === code)]);
+  return last([...earlier, ...results.filter(isCurrent)]);
 }
