@@ -88,8 +88,10 @@ export async function makeRecords() {
 
   /** The records, by the location of their directory. */
   const files = new Map<string, string>();
-  const faults = { hidesFiles: false };
+  const faults = { hidesFiles: false, delay: undefined as Promise<void> | undefined, waiting: 0 };
   const storage = async (_: string, command: StorageCommand): Promise<StorageResult> => {
+    if (faults.delay) faults.waiting++;
+    await faults.delay;
     const location = storageLocation(command.storage);
     if (command.kind === 'record' && command.data) files.set(location, command.data);
     if (faults.hidesFiles) return { ok: true, found: [] };

@@ -11,6 +11,8 @@ import {
 } from '../../../../test/support/server/records.ts';
 import { encryptWithPassword } from '../../../backup/archive/age.ts';
 import { MINUTE } from '../../../base/units.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import { listAll } from '../../../engine/listAll.ts';
 import { recordNoteProblems, secretNamesIn } from '../../../mongodb/plan/protection/recovery/record.ts';
 import { markStoragesForReview } from './approvals.ts';
 import { cleanEarlierRecords } from './earlierRecords.ts';
@@ -38,6 +40,27 @@ test('the record follows a password, and the audit log has each export once', as
     detail: expect.stringMatching(/main.invalid.*app\/password, the CA's key/),
   };
   expect(await rig.audit('exportSecrets')).toMatchObject([row, row]);
+});
+
+test('a first backup that succeeds before its record has been read back is reported at once', async () => {
+  const rig = await makeRecords();
+  await rig.apply([TEAM_SECRET, TEAM, WITH_COPY]);
+  const hanging = Promise.withResolvers<void>();
+  rig.faults.delay = hanging.promise;
+  const started = rig.snapshot();
+  await expect.poll(() => rig.faults.waiting).toBe(2);
+  const { store, clock } = rig.api;
+  for (const backup of await listAll(store, 'Backup')) {
+    const value = { ...backup.status, state: 'Succeeded' };
+    await store.commit({ status: [{ key: keyOf(backup), uid: backup.metadata.uid, value }] });
+  }
+  await clock.advance(MINUTE);
+  expect(await rig.annotation('record-failure')).toBe(
+    'BackupStorage team: it has not been written and read back yet',
+  );
+  hanging.resolve();
+  await started;
+  expect(await rig.annotation('record-failure')).toBeUndefined();
 });
 
 test("the key of the control plane's CA is never recorded", async () => {

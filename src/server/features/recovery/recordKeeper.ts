@@ -132,6 +132,22 @@ export class RecordKeeper {
     const isJob = isKind(object, 'Backup') || isKind(object, 'Restore') || isKind(object, 'Operation');
     if (isJob && !equalValues(progressOf(change.before), progressOf(change.after)))
       this.#request(informer.get(databaseKeyOf(object)), object.kind === 'Backup');
+    if (isChangeOf(change, 'Backup') && change.before?.status?.state === 'Running' && change.after)
+      void this.#reportUnsaved(change.after);
+  }
+
+  /** A backup is restorable without the record, so it does not wait for one. The status says at once what a recovery would lack. */
+  async #reportUnsaved(backup: StoredObject<'Backup'>): Promise<void> {
+    const { informer } = this.#deps.engine;
+    const { state, storage: name = '' } = backup.status ?? {};
+    const uid = informer.get(databaseKeyOf(backup))?.metadata.uid ?? '';
+    const entry = this.#entries.get(uid)?.get(name);
+    const storage = informer.get({ kind: 'BackupStorage', namespace: backup.metadata.namespace, name });
+    if (state !== 'Succeeded' || !entry || entry.fileDigest || !storage || !passwordSecretOf(storage)) return;
+    entry.failure ??= `BackupStorage ${name}: it has not been written and read back yet`;
+    await this.#report(uid);
+    // An attempt that succeeded meanwhile found no annotation to remove.
+    if (entry.failure === undefined) this.#request(informer.byUid(uid, 'MongoDB'));
   }
 
   /** It also concerns the namespaces that share its location. */
