@@ -142,12 +142,16 @@ export class Scenario {
     }
   }
 
+  async receiveAlerts(): Promise<void> {
+    await this.site.stack.server.api.request('PUT', '/api/v1/notification-destinations/judge', {
+      body: { url: this.#receiver.url },
+    });
+  }
+
   async createDatabases(): Promise<void> {
     const { stack } = this.site;
     this.say(`creating the databases in ${stack.dir}`);
-    await stack.server.api.request('PUT', '/api/v1/notification-destinations/judge', {
-      body: { url: this.#receiver.url },
-    });
+    await this.receiveAlerts();
     if (this.owner !== undefined) {
       const { backup, ...spec } = await this.owner.discover(stack, '--storage', this.shape.storage);
       this.shop.spec = { ...spec, backup: { ...(backup as Fields), archiveInterval: ARCHIVE_INTERVAL } };

@@ -1,6 +1,7 @@
 // @module-tag archive
 /** The control plane is lost with its state and its master key, while the members keep running. */
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { decryptWithPassword } from '../../../src/backup/archive/age.ts';
@@ -9,6 +10,7 @@ import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { expectRestorableNow } from '../../support/application.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
+import { makeCertificate, tlsFiles } from '../../support/certificates.ts';
 import { Database } from '../../support/database.ts';
 import { killChild, killHost, startHost } from '../../support/hosts.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
@@ -17,6 +19,7 @@ import { ONE_MEMBER } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
+import { secretOf } from '../../support/suppliedCertificates.ts';
 
 const PAGE = read('docs/tasks/take-over.md');
 const SPEC = {
@@ -27,10 +30,11 @@ const SPEC = {
 };
 const TIME = { timeout: 15 * MINUTE };
 
-async function install(hosts: readonly string[], spec: object): Promise<Database> {
+async function install(hosts: readonly string[], spec: object, secret?: object): Promise<Database> {
   const stack = await startWithoutPbm([]);
   onTestFinished(() => stack.stop());
   await Promise.all(hosts.map((host) => startHost(stack, host)));
+  if (secret) await stack.apply(secret);
   const orders = await Database.create(stack, 'orders', { ...SPEC, ...spec });
   await new Backups(orders).finished(await nextBackup(orders));
   return orders;
@@ -117,6 +121,47 @@ test('three hosts with TLS keep every write, their processes and their backups',
   const restored = await orders.withClient((client) => client.db('live').collection('copy').distinct('_id'));
   expect(restored.toSorted()).toEqual(writer.acknowledged.toSorted());
 });
+
+test(
+  'a sharded cluster with a supplied certificate is taken over, and later recovered on two hosts',
+  TIME,
+  async () => {
+    const files = await tlsFiles(await makeCertificate('CA'), { names: [hostname(), 'localhost'] });
+    const counts = {
+      members: undefined,
+      shardCount: 1,
+      mongodsPerShardCount: 1,
+      configServerCount: 1,
+      mongosCount: 1,
+    };
+    const security = { tls: { mode: 'requireTLS', certsSecretPrefix: 'prod' } };
+    const hosts = ['db1', 'db2'];
+    const orders = await install(
+      hosts,
+      { type: 'ShardedCluster', ...counts, security },
+      secretOf('prod-orders-cert', files),
+    );
+    const { stack } = orders;
+    await orders.underWrites(async () => {
+      await loseControlPlane(stack);
+      await Promise.all(hosts.map((host) => rejoin(stack, host)));
+      const { out, err } = await recover(stack, '--take-over');
+      expect(out, err).toContain('Applications need no change');
+    });
+    await expectRestorableNow(() => orders.status());
+    const writes = await orders.countWrites();
+
+    await loseControlPlane(stack);
+    for (const host of hosts) {
+      await killHost(stack, host);
+      rmSync(stack.agentDir(host), { recursive: true });
+    }
+    await Promise.all(hosts.map((host) => rejoin(stack, host)));
+    const { code, out, err } = await recover(stack);
+    expect(code, out + err).toBe(0);
+    expect([await orders.countWrites(), (await orders.login()).caPem]).toEqual([writes, files['ca.crt']]);
+  },
+);
 
 test('a rotated keyfile survives two take-overs, and an outdated record undoes no change', TIME, async () => {
   const orders = await install(['db1'], {});

@@ -3,8 +3,9 @@
  * Upgrades an installation of Belay 0.6.0 with what that release added: records, proofs and copies. One of its copies is a
  * symbolic link to the main storage. The tests run in order.
  */
-import { cpSync, globSync, mkdirSync, symlinkSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { decryptWithPassword } from '../../../src/backup/archive/age.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
@@ -13,7 +14,7 @@ import { MONGODB_7 } from '../../support/mongodb.ts';
 import { installRelease } from '../../support/release.ts';
 import { resticEnvironment } from '../../support/restic.ts';
 import { contents, insert, ONE_MEMBER } from '../../support/restores.ts';
-import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
+import { applyPassword, ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
 import { BELAY, Stack, terminate } from '../../support/stack.ts';
 
 const OFFSITE = { storage: 'offsite' };
@@ -26,6 +27,13 @@ let pids: readonly number[];
 
 const storageIn = (name: string) =>
   documentOf('BackupStorage', name, { type: 'Filesystem', path: `${stack.dir}/${name}`, ...ENCRYPTION });
+const recordOn = async (name: string) =>
+  String(
+    await decryptWithPassword(
+      PASSWORD,
+      readFileSync(globSync(`${stack.dir}/${name}/*/*/database.json.age`)[0]!),
+    ),
+  );
 const setCopies = (...copies: readonly object[]) => db.apply(windowPolicy('disk', { copies }));
 
 /** Returns the proven snapshot of each destination, once all of them can restore the present. */
@@ -65,6 +73,15 @@ beforeAll(async () => {
     ...windowPolicy('disk', { copies: [OFFSITE] }),
   });
   backups = new Backups(db);
+  await stack.apply(
+    documentOf('MongoDBUser', 'borrower', {
+      mongodbResourceRef: { name: 'shop' },
+      username: 'borrower',
+      db: 'admin',
+      passwordSecretKeyRef: { name: 'snapshot-password' },
+      roles: [{ name: 'read', db: 'shop' }],
+    }),
+  );
   await untilProtected(2);
   await insert(db, 'shop.orders', [1]);
   time = await nextSecond();
@@ -85,6 +102,17 @@ beforeAll(async () => {
   stack.server = await stack.startServer('server');
 });
 afterAll(() => stack?.stop());
+
+test("the records lose the storage's password and keep the rest, and an admin reviews the storages", async () => {
+  expect(await recordOn('released')).toContain(PASSWORD);
+  await stack.until(async () => !(await recordOn('offsite')).includes(PASSWORD), 'the new record');
+  expect(Object.keys(JSON.parse(await recordOn('offsite')).secrets)).toHaveLength(1);
+  await backups.untilProblem('StorageNotReviewed');
+  for (const name of ['disk', 'offsite', 'link']) await stack.run('backup', 'approve', name);
+  await backups.untilDatabase(
+    ({ problems = [] }) => !problems.some(({ code }) => code === 'StorageNotReviewed'),
+  );
+});
 
 test('with the old agent, the link is refused, and nothing is deleted through it', async () => {
   await setCopies(OFFSITE, { storage: 'link', recoveryWindow: '10s' });
