@@ -148,7 +148,10 @@ test(
       const { out, err } = await recover(stack, '--take-over');
       expect(out, err).toContain('Applications need no change');
     });
+    await stack.run('reset-password', 'orders-app');
     await expectRestorableNow(() => orders.status());
+    const credentials = async () => (await orders.login('orders-app')).connectionString.split('@')[0];
+    const reset = await credentials();
     const writes = await orders.countWrites();
 
     await loseControlPlane(stack);
@@ -159,6 +162,7 @@ test(
     await Promise.all(hosts.map((host) => rejoin(stack, host)));
     const { code, out, err } = await recover(stack);
     expect(code, out + err).toBe(0);
+    expect(await credentials()).toBe(reset);
     expect([await orders.countWrites(), (await orders.login()).caPem]).toEqual([writes, files['ca.crt']]);
   },
 );
