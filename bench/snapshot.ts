@@ -11,7 +11,7 @@ import { Database } from '../test/support/database.ts';
 import { restore } from '../test/support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
 import { VERSION } from './build.part.ts';
-import { type BenchResult, compared, load, measured, rssBytes, sleep } from './lib.ts';
+import { type BenchResult, compared, load, rssBytes, sleep } from './lib.ts';
 import {
   DOCUMENTS,
   MEGABYTES,
@@ -125,13 +125,6 @@ function results(small: Round, large: Round, bare: number): readonly BenchResult
   const onATenth = { against: 'the same on a tenth of the data and oplog', ...detail };
   const added = (backup: BackupStatus | null): number => (backup?.snapshot?.addedBytes ?? Number.NaN) / MIB;
   const firstSnapshot = { against: 'the first snapshot', ...detail };
-  const locked = (title: string, backup: BackupStatus | null): BenchResult =>
-    measured(`snapshot: time under lock, ${title}`, backup?.snapshot?.lockedMillis ?? Number.NaN, 'ms', {
-      detail: {
-        totalMillis: Date.parse(backup?.finishedAt ?? '') - Date.parse(backup?.startedAt ?? ''),
-        ...detail,
-      },
-    });
   return [
     compared('snapshot: point-in-time restore to Ready', large.restore, 'ms', bare, {
       ratioAtMost: 0.33,
@@ -157,9 +150,6 @@ function results(small: Round, large: Round, bare: number): readonly BenchResult
         detail: firstSnapshot,
       },
     ),
-    locked('first', large.first),
-    locked('after 1 % more documents', large.appended),
-    locked('after the updates', large.updated),
     compared("snapshot: the agent's peak memory", large.peak / MIB, 'MiB', small.peak / MIB, {
       ratioAtMost: 1.2,
       detail: onATenth,

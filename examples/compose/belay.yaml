@@ -32,6 +32,8 @@ spec:
   backup:
     storage: backups
     recoveryWindow: 14d
+    # A snapshot pauses the checkpoints, so that it pauses the writes only briefly.
+    snapshotMethod: Online
 ---
 apiVersion: belay.dev/v1
 kind: MongoDBUser

@@ -79,6 +79,7 @@ const LIMITATIONS = {
   restoreOmissions: 'set the TTLs of restored collections, or bring their users back',
   partialSnapshots: 'measure or select the files of collections',
   copyGuard: "pace a collection restore, or check the other members' disks for it",
+  onlineSnapshots: 'take online snapshots',
   proofs: 'prove snapshots',
   readBack: 'read stored backups back',
   compaction: 'compact collections',

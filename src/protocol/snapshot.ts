@@ -32,19 +32,22 @@ interface CloneVolume {
 export function cloneObstacle(volume: CloneVolume | null | undefined): string | null {
   if (volume?.reflinks === undefined)
     return 'its agent has not reported whether its volume supports reflinks';
-  if (!volume.reflinks) return 'its volume does not support reflinks';
+  return volume.reflinks ? spaceObstacle(volume) : 'its volume does not support reflinks';
+}
+
+export function spaceObstacle(volume: CloneVolume): string | null {
   const needed = cloneReserve(volume.totalBytes) + CLONE_GROWTH * (volume.usedBytes ?? 0);
   return volume.freeBytes >= needed
     ? null
     : `a clone needs ${formatBytes(needed)} of free space on its volume`;
 }
 
-const snapshotMethod = z.enum(['reflink', 'twoPass']);
-
 /** How a member's files were copied. Absent in the snapshots of earlier releases, which took two passes. */
 const methodFields = {
-  method: snapshotMethod.exactOptional(),
-  /** Why the method is not `reflink`. */
+  method: z.enum(['reflink', 'twoPass']).exactOptional(),
+  /** Takes the place of `method`, where an agent before 0.7.0 would refuse a third value. */
+  online: flag.exactOptional(),
+  /** Why the method is `twoPass`. */
   methodReason: text.exactOptional(),
   /** Majority writes needed the member, and waited while it was locked. */
   stalledWrites: flag.exactOptional(),
@@ -136,8 +139,14 @@ export type SnapshotMetadata = z.output<typeof snapshotMetadata>;
 
 export type MethodFields = Pick<SnapshotMetadata, keyof typeof methodFields>;
 
-export const methodFieldsOf = ({ method, methodReason, stalledWrites }: MethodFields): MethodFields => ({
+export const methodFieldsOf = ({
+  method,
+  online,
+  methodReason,
+  stalledWrites,
+}: MethodFields): MethodFields => ({
   ...(method && { method }),
+  ...(online && { online }),
   ...(methodReason && { methodReason }),
   ...(stalledWrites && { stalledWrites }),
 });
@@ -152,6 +161,8 @@ export const snapshotJobs = {
     interrupts: flag,
     /** The lock for a clone may stall writes, and must end within this time. */
     stallLimit: number.exactOptional(),
+    /** Checkpoints may be paused. With `isFirst`, the storage has no snapshot of this member yet. */
+    online: object({ isFirst: flag }).exactOptional(),
     /** Belay has added the member only for backups, so the recorded settings leave it out. */
     backupMember: flag.exactOptional(),
     /** An earlier snapshot could not be restored, so the whole repository is read before its data is reused. */
@@ -182,7 +193,7 @@ export const snapshotProgress = object({
   /** `awaitingLock` ends with the command `allowSnapshotLock`. The member is under `fsyncLock` only during `locked`, and a clone is read during `confirming`. */
   stage: z.enum(['copying', 'awaitingLock', 'locked', 'confirming']),
   /** A snapshot that gives up its clone continues with two passes, and asks for another lock. */
-  method: snapshotMethod.exactOptional(),
+  method: z.enum(['reflink', 'online', 'twoPass']).exactOptional(),
   /** Of the current pass over the files. */
   doneBytes: number,
   totalBytes: number,

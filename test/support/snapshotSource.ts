@@ -174,19 +174,23 @@ export class SnapshotSource {
 
   /** For one job. Its directory is deleted with the replica set. */
   context(): RecoveryContext {
-    return {
-      directory: mkdtempSync(`${this.set.dir}/job-`),
-      restic: this.#restic,
-      mongod: `${MONGODB_DIR}/${this.version}/bin/mongod`,
-      version: this.version,
-      environment: {},
-      options: {},
-      memory: () => GIB,
-      measures: new Set(),
-      retrying() {},
-      signal,
-      progress() {},
-      warn() {},
-    };
+    return recoveryContext(this.set.dir, this.version, this.#restic);
   }
+}
+
+export function recoveryContext(parent: string, version: string, restic: ResticBuild): RecoveryContext {
+  return {
+    directory: mkdtempSync(`${parent}/job-`),
+    restic,
+    mongod: `${MONGODB_DIR}/${version}/bin/mongod`,
+    version,
+    environment: {},
+    options: {},
+    memory: () => GIB,
+    measures: new Set(),
+    retrying() {},
+    signal,
+    progress() {},
+    warn() {},
+  };
 }

@@ -5,7 +5,7 @@ import type { Bytes, Millis } from '../../base/units.ts';
 import type { VolumeFacts } from '../../protocol/facts.ts';
 import { readSpace, steadySpace, usedBytes } from '../core/host/space.ts';
 import { COUNT_EVERY, USED_STEP } from '../core/limits.ts';
-import { supportsReflinks } from '../features/backup/snapshots/clone.ts';
+import { supportsReflinks } from '../features/backup/snapshots/reflinks.ts';
 import type { MemberContext } from './context.ts';
 
 export class MemberVolume {

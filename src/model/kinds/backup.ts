@@ -37,12 +37,12 @@ const snapshotFields = {
   addedBytes: z.number().describe('Bytes that the snapshot added to the storage.'),
   lockedMillis: z.number().describe('Time for which the member was under fsyncLock, in milliseconds.'),
   method: z
-    .enum(['reflink', 'twoPass'])
+    .enum(['reflink', 'twoPass', 'online'])
     .optional()
     .describe(
-      'reflink: the member was locked only while its files were cloned. twoPass: it was locked while restic read the changed files.',
+      'reflink: the member was locked only while its files were cloned. twoPass: it was locked while restic read the changed files. online: it was locked briefly, and took no checkpoints while restic read its files.',
     ),
-  methodReason: z.string().optional().describe('Why the method is not reflink.'),
+  methodReason: z.string().optional().describe('Why the method is twoPass.'),
   stalledWrites: z
     .boolean()
     .optional()

@@ -207,10 +207,16 @@ export const backupSchema = z.strictObject({
   drill: drillPolicySchema
     .optional()
     .describe('Scheduled restore drills, and the defaults of belay backup drill.'),
+  snapshotMethod: z
+    .enum(['Locked', 'Online'])
+    .optional()
+    .describe(
+      'How a snapshot copies a volume without reflinks. Locked, the default, keeps the member under fsyncLock while the changed files are read. Online locks it briefly and pauses its checkpoints, so a crash during the copy takes longer to recover from.',
+    ),
   maxWriteStall: durationWithin({ least: SECOND, most: MINUTE, text: 'must be from 1s to 1m' })
     .optional()
     .describe(
-      'Let a snapshot stall writes for at most this long, from 1s to 1m, when they need the member that it locks, for example while another is down. Needs data volumes with reflinks, such as XFS. If omitted, 10s with maintenance.interruption Allowed, and otherwise no stall.',
+      'Let a snapshot stall writes for at most this long, from 1s to 1m, when they need the member that it locks, for example while another is down. Needs snapshotMethod Online, or data volumes with reflinks, such as XFS. If omitted, 10s with maintenance.interruption Allowed, and otherwise no stall.',
     ),
   replacePbmConfig: z
     .boolean()

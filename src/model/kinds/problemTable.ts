@@ -263,6 +263,8 @@ const WARNINGS = {
     BackupFilesDamaged: ['A segment of the oplog archive, a key file or the metadata of a snapshot reads wrong.', { alert: 'BackupsDamaged', delay: HOUR }],
     ReadBackFailing: ['The stored files cannot all be read back, or not within their period.', { alert: 'ReadBackFailing', delay: HOUR }],
     SnapshotsSuspect: 'Snapshots come from a member with damaged files, and no drill has validated them.',
+    SnapshotLockedLong: ['The last snapshot locked a member that clients use for over five seconds.', { source: 'List', severity: 'info' }],
+    SnapshotNotOnline: ['The last snapshot took two passes, although snapshotMethod is Online.', { source: 'List', severity: 'info' }],
     SnapshotStallsWrites: 'The next snapshot will stall writes.',
     ClockSkew: ['Recent writes cannot be restored by their time, because a clock was wrong.', { alert: 'ClockSkew', delay: 0 }],
     LocksExpiring: ['The locks of a storage with extendLocks are missing, or less than half of their period is left.', { alert: 'LocksExpiring', delay: HOUR }],

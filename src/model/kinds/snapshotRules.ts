@@ -1,6 +1,7 @@
 /** What a snapshot requires of its database and its storage. */
 import { type Millis, SECOND } from '../../base/units.ts';
 import { seriesOf } from '../mongodb/series.ts';
+import { valueAt } from '../schema/paths.ts';
 import { parseDuration } from '../schema/quantity.ts';
 
 const DEFAULT_WRITE_STALL: Millis = 10 * SECOND;
@@ -36,4 +37,15 @@ export function partialSnapshotProblem(
   if (String(options['security.enableEncryption']) === 'true') return 'the files are encrypted at rest';
   const isTested = PARTIAL_SERIES.includes(seriesOf(version) ?? '');
   return isTested ? null : `restoring a part of the files is not tested with MongoDB ${version}`;
+}
+
+/** An online snapshot relies on WiredTiger taking no checkpoint of a single file. Each of these series is tested. */
+const ONLINE_SERIES: readonly string[] = ['6.0', '7.0', '8.0', '8.3'];
+
+/** Why a mongod with this configuration cannot have online snapshots; null if it can. */
+export function onlineSnapshotProblem(version: string, config?: unknown): string | null {
+  if (String(valueAt(config, ['security', 'enableEncryption'])) === 'true')
+    return 'online snapshots are not tested with encryption at rest';
+  const isTested = ONLINE_SERIES.includes(seriesOf(version) ?? '');
+  return isTested ? null : `online snapshots are not tested with MongoDB ${version}`;
 }

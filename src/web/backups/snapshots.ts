@@ -39,7 +39,7 @@ export function snapshotAdvice(document: unknown, storage: BackupStorage | undef
 type Snapshot = NonNullable<NonNullable<Backup['status']>['snapshot']>;
 
 export function snapshotCost({ addedBytes, parts, member, lockedMillis, ...how }: Snapshot): string {
-  const notes = `${how.method === 'reflink' ? ' (reflink)' : ''}${how.stalledWrites ? '; majority writes waited' : ''}`;
+  const notes = `${how.method && how.method !== 'twoPass' ? ` (${how.method})` : ''}${how.stalledWrites ? '; majority writes waited' : ''}`;
   const locked = parts ? `${parts.length} members were locked for up to` : `${member} was locked for`;
   return `${formatBytes(addedBytes)} added; ${locked} ${formatDuration(lockedMillis)}${notes}`;
 }

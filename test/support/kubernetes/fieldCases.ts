@@ -63,6 +63,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^backup\.proof$/, { enabled: false }],
   [/^backup\.pitr$/, { enabled: true }],
   [/^backup\.drill$/, { cron: '0 4 * * 0' }],
+  [/^backup\.snapshotMethod$/, 'Online'],
   [/^backup\.replacePbmConfig$/, true],
   [/tls\.mode$/, 'preferTLS'],
   [/certsSecretPrefix$/, 'prod'],

@@ -25,7 +25,13 @@ import type { Feature } from '../../../src/protocol/features.ts';
 import type { PbmInventory } from '../../../src/protocol/pbm/contract.ts';
 import { desired, host, observed, running, seen } from './fixtures.ts';
 
-const FEATURES: readonly Feature[] = ['resizeOplog', 'applySettings', 'storageMarker', 'shardedSnapshots'];
+const FEATURES: readonly Feature[] = [
+  'resizeOplog',
+  'applySettings',
+  'storageMarker',
+  'shardedSnapshots',
+  'onlineSnapshots',
+];
 
 const clusters = new WeakMap<Desired, DetailedPreview>();
 

@@ -65,8 +65,11 @@ const SPREAD = `  placement:
 `;
 
 const ONE_MEMBER = `  maintenance:
-    # No other member can take over: a restart stops the database, and each snapshot stalls writes.
+    # No other member can take over: a restart stops the database, and each snapshot briefly stalls writes.
     interruption: Allowed
+`;
+
+const ONLINE = `    snapshotMethod: Online  # pauses checkpoints, so that a snapshot stalls writes only briefly
 `;
 
 const onHosts = ({ members }: Settings): string => (members === 1 ? ONE_MEMBER : SPREAD);
@@ -111,7 +114,7 @@ spec:
   backup:
     storage: ${scalar(settings.storage)}
     recoveryWindow: ${scalar(settings.recoveryWindow)}  # any moment of this period can be restored
-${copyFields(settings)}    proof:
+${settings.members < 3 ? ONLINE : ''}${copyFields(settings)}    proof:
       readBackPeriod: 7d  # every stored byte is downloaded and checked once in this period
     drill:
       cron: "0 4 * * sun"  # a weekly test restore, in UTC

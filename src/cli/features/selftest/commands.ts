@@ -129,7 +129,8 @@ export async function selftest(context: Context, options: Options): Promise<void
   const storageSpec = await platform.storage(storage);
   const encrypted = storageSpec['encryption'] !== undefined;
   const archive = options['recoveryWindow'] === true;
-  if (archive && !encrypted) throw refused(noPasswordText(storage));
+  const online = options['onlineSnapshots'] === true;
+  if ((archive || online) && !encrypted) throw refused(noPasswordText(storage));
   const controlPlane = (await client.call('GET /openapi.json')).info.version;
   if (file !== undefined) writeReport(file, '');
   for (const { metadata } of others)
@@ -153,6 +154,7 @@ export async function selftest(context: Context, options: Options): Promise<void
     hosts,
     encrypted,
     archive,
+    online,
     parameters,
     // The pod's Role does not allow it to change the MongoDB resource.
     qualification:

@@ -13,6 +13,7 @@ export function selftestCommand(program: CliCommand): void {
         .conflicts('kubernetes'),
     )
     .option('--recovery-window', 'test snapshots and the oplog archive, without PBM')
+    .option('--online-snapshots', 'take the snapshots with snapshotMethod: Online')
     .addOption(
       new Option(
         '--upgrade-from <version>',

@@ -16,6 +16,7 @@ export interface Request {
   readonly encrypted: boolean;
   /** The database gets a recovery window instead of logical backups. */
   readonly archive: boolean;
+  readonly online?: boolean;
   /** The hosts that the user has chosen. */
   readonly hosts: readonly string[] | undefined;
   /** Server parameters of `version`. */
@@ -61,9 +62,13 @@ export const commonSpec = (request: Request): Loose => ({
   members: 3,
   ...firstVersionSpec(request),
   memberConfig: [{ tags: { [SELFTEST_TAG]: request.run } }, {}, {}],
-  backup: request.archive
-    ? { storage: request.storage, recoveryWindow: '1d', archiveInterval: '2s' }
-    : { storage: request.storage, pitr: { enabled: true, oplogSpan: '5s' } },
+  backup: {
+    storage: request.storage,
+    ...(request.archive
+      ? { recoveryWindow: '1d', archiveInterval: '2s' }
+      : { pitr: { enabled: true, oplogSpan: '5s' } }),
+    ...(request.online && { snapshotMethod: 'Online' }),
+  },
 });
 
 /** Returns the object's name, with the reason if it cannot be deleted yet, like a Restore that is still ending. */

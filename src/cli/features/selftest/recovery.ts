@@ -114,7 +114,7 @@ class Recovery {
     });
   }
 
-  async backUp(attempt: Attempt, type: BackupType): Promise<string> {
+  async backUp(attempt: Attempt, type: BackupType, online = false): Promise<string> {
     const scratch = this.#scratch;
     const { metadata, status, writes } = await withoutElection(
       scratch,
@@ -129,6 +129,8 @@ class Recovery {
       },
     );
     if (status?.problem) throw new Error(`the Backup is ${status.problem.reason}: ${status.problem.message}`);
+    if (online && status?.snapshot?.method === 'twoPass')
+      throw new Error(`the snapshot was not online: ${status.snapshot.methodReason}`);
     attempt.activity = 'listing the storage';
     if (!(await storedBackups(scratch, status ?? {}))?.includes(storedNameOf(status) ?? ''))
       throw new Error('the Backup succeeded, but the storage does not list it');
@@ -234,7 +236,7 @@ class Recovery {
 export async function checkRecovery(
   checks: Checklist,
   scratch: Scratch,
-  { archive, encrypted, memory, qualification }: Request,
+  { archive, online, encrypted, memory, qualification }: Request,
   platform: Platform,
 ): Promise<void> {
   const [build] = scratch.builds.values();
@@ -258,7 +260,7 @@ export async function checkRecovery(
     else await checks.run(`${prefix}-${type}`, needs, (attempt) => check(attempt, type));
   };
   const backUp = (type: BackupType): Promise<void> =>
-    forType('backup', type, ['storage', 'workload'], (...args) => recovery.backUp(...args));
+    forType('backup', type, ['storage', 'workload'], (...args) => recovery.backUp(...args, online));
   const replayed = ['logical', 'snapshot'] as const;
 
   await checks.run('workload', ['storage'], (attempt) => recovery.fill(attempt));

@@ -47,10 +47,12 @@ export function writeStallWarnings(before: MongoDBSpec | null, after: MongoDBSpe
 }
 
 function writeStallWarning(spec: MongoDBSpec): Warning | null {
-  const { enabled, maxWriteStall, schedules = [] } = spec.backup ?? {};
+  const { enabled, maxWriteStall, snapshotMethod, schedules = [] } = spec.backup ?? {};
   const limit = writeStallLimit(maxWriteStall, spec.maintenance.interruption === 'Allowed');
   if (enabled !== true || limit === null) return null;
-  const message = `lets a snapshot stall writes for up to ${formatDuration(limit)} when they need its member, as while another is down; this requires volumes with reflinks`;
+  const needs =
+    snapshotMethod === 'Online' ? '' : '; this requires volumes with reflinks, or snapshotMethod: Online';
+  const message = `lets a snapshot stall writes for up to ${formatDuration(limit)} when they need its member, as while another is down${needs}`;
   if (maxWriteStall !== undefined) return { path: 'spec.backup.maxWriteStall', message };
   const members =
     spec.type === 'ShardedCluster'

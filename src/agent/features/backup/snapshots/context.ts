@@ -5,8 +5,9 @@ import type { Millis } from '../../../../base/units.ts';
 import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
 import type { BackupMember } from '../method.ts';
 import type { JobResult, QueuedJob } from '../queue/queue.ts';
-import type { DataClone } from './clone.ts';
 import type { FsyncLock } from './fsyncLock.ts';
+import type { OnlineClone } from './online.ts';
+import type { ReflinkClone } from './reflinks.ts';
 
 const CANCEL_POLL: Millis = 100;
 
@@ -14,7 +15,7 @@ const CANCEL_POLL: Millis = 100;
 export interface SnapshotMember extends BackupMember {
   readonly workDirectory: string;
   readonly lock: FsyncLock;
-  readonly clone: DataClone;
+  readonly clones: readonly [ReflinkClone, OnlineClone];
 }
 
 export interface SnapshotContext extends QueuedJob {

@@ -51,6 +51,6 @@ export async function markChanged(dataPath: string, since: Millis): Promise<void
   }
 }
 
-function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+export function ignoreMissing(error: NodeJS.ErrnoException): undefined {
   if (error.code !== 'ENOENT') throw error;
 }

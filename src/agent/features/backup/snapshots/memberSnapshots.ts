@@ -4,10 +4,11 @@ import { asBelayError } from '../../../../base/error.ts';
 import type { BackupFacts, BackupJob } from '../../../../protocol/backups.ts';
 import type { BackupMember, BackupMethod, Convergence, Session } from '../method.ts';
 import type { JobResult, QueuedJob } from '../queue/queue.ts';
-import { DataClone } from './clone.ts';
 import { completeSnapshot } from './complete.ts';
 import type { SnapshotMember } from './context.ts';
 import { FsyncLock } from './fsyncLock.ts';
+import { OnlineClone } from './online.ts';
+import { ReflinkClone } from './reflinks.ts';
 import { takeSnapshot } from './take.ts';
 
 export class MemberSnapshots implements BackupMethod {
@@ -20,7 +21,7 @@ export class MemberSnapshots implements BackupMethod {
       ...member,
       workDirectory: join(member.directory, 'restic'),
       lock: new FsyncLock({ ...member, path: join(member.directory, 'fsync-lock') }),
-      clone: new DataClone(member.dataPath),
+      clones: [new ReflinkClone(member.dataPath), new OnlineClone(member)],
     };
   }
 
@@ -50,9 +51,9 @@ export class MemberSnapshots implements BackupMethod {
     return this.#isResharding ? { resharding: true } : {};
   }
 
-  /** Deletes the clone of an interrupted snapshot. */
-  stop(): Promise<void> {
-    return this.#member.clone.discard().catch((error: unknown) => {
+  /** Deletes the clone of an interrupted snapshot, and resumes the checkpoints. */
+  async stop(): Promise<void> {
+    await Promise.all(this.#member.clones.map((clone) => clone.discard())).catch((error: unknown) => {
       this.#member.log.warn("cannot delete a snapshot's clone", { error: asBelayError(error).message });
     });
   }
@@ -61,7 +62,8 @@ export class MemberSnapshots implements BackupMethod {
     this.#isResharding = false;
   }
 
-  close(): Promise<void> {
-    return this.#member.lock.close();
+  async close(): Promise<void> {
+    const [, online] = this.#member.clones;
+    await Promise.all([this.#member.lock.close(), online.pause.close()]);
   }
 }

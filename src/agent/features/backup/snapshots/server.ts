@@ -42,6 +42,14 @@ export interface OplogLimits {
   readonly now: Millis;
 }
 
+export interface EngineCounters {
+  readonly processId: string;
+  /** Increases when a checkpoint begins. */
+  readonly generation: number;
+  /** Before compression. */
+  readonly journalBytes: Bytes;
+}
+
 export class SnapshotServer {
   readonly #config: () => MemberGoalConfig | null;
   /** By `host:port`; the member itself has the empty key. */
@@ -94,6 +102,30 @@ export class SnapshotServer {
   /** Writes the cache to the data files. */
   flush(): Promise<unknown> {
     return this.#run('', 'admin', { fsync: 1 }, NO_TIMEOUT);
+  }
+
+  /** The seconds between checkpoints; 0 if mongod takes none. */
+  async syncdelay(): Promise<number> {
+    return (await this.#run('', 'admin', { getParameter: 1, syncdelay: 1 }))['syncdelay'];
+  }
+
+  async setSyncdelay(syncdelay: number): Promise<void> {
+    await this.#run('', 'admin', { setParameter: 1, syncdelay });
+  }
+
+  /** Keeps an interval that a user or a restart has set meanwhile. */
+  async resumeCheckpoints(syncdelay: number): Promise<void> {
+    if ((await this.syncdelay()) === 0) await this.setSyncdelay(syncdelay);
+  }
+
+  async engineCounters(): Promise<EngineCounters> {
+    const { repl, wiredTiger = {} } = await this.#run('', 'admin', { serverStatus: 1, metrics: 0, locks: 0 });
+    const { checkpoint, transaction, log = {} } = wiredTiger;
+    const generation = Number(checkpoint?.generation ?? transaction?.['transaction checkpoint generation']);
+    const saved = log['total in-memory size of compressed records'] - log['total size of compressed records'];
+    const journalBytes = log['log bytes written'] + saved;
+    if (!(generation > 0 && journalBytes > 0)) throw new Error("serverStatus lacks WiredTiger's statistics");
+    return { processId: String(repl.topologyVersion.processId), generation, journalBytes };
   }
 
   async versions(): Promise<{ readonly mongodbVersion: string; readonly fcv: string }> {

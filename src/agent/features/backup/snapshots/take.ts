@@ -1,5 +1,5 @@
 /**
- * Takes a snapshot. On a volume with reflinks, the files are cloned under `fsyncLock`, and restic reads the clone afterwards.
+ * Takes a snapshot. If possible, the files are cloned under `fsyncLock`, and restic reads the clone afterwards.
  * Otherwise a first pass stores the files of the running member, and the second, under the lock, those that have changed.
  */
 
@@ -28,6 +28,7 @@ import {
   type Bytes,
   formatBytes,
   formatDuration,
+  GIB,
   MINUTE,
   type Millis,
   SECOND,
@@ -43,6 +44,7 @@ import {
 } from '../../../../protocol/snapshot.ts';
 import { abortable, bounded, systemClock } from '../../../../system/clock.ts';
 import { NoProgress, whileProgressing } from '../../../../system/progress.ts';
+import { usedBytes } from '../../../core/host/space.ts';
 import {
   readRecord,
   removeRecordFile,
@@ -51,12 +53,13 @@ import {
   writeRecordFile,
 } from '../../databaseSettings/record.ts';
 import type { JobResult } from '../queue/queue.ts';
-import { CloneFailure } from './clone.ts';
+import { type Clone, type CloneAttempt, CloneFailure, SpoiledClone } from './clone.ts';
 import { type SnapshotContext, type SnapshotMember, unlessCancelled } from './context.ts';
 import { exclusionOptions, markChanged } from './files.ts';
+import { startGuard } from './guard.ts';
 import { needOf, primaryIn } from './lockWatch.ts';
 import { type Position, SnapshotServer, whileWriting } from './server.ts';
-import { type Locked, type LockOptions, startUnlockGuard, underLock, unlock } from './underLock.ts';
+import { type Locked, type LockOptions, underLock, unlock } from './underLock.ts';
 
 const POLL: Millis = 100;
 const RETRY: Millis = 500;
@@ -69,6 +72,11 @@ const FLUSH_LIMIT: Millis = 10 * MINUTE;
 const STALL_LIMIT: Millis = 2 * MINUTE;
 /** Above the longest wait for the lock of the repository. */
 const UNLOCKED_STALL_LIMIT: Millis = 45 * MINUTE;
+/** While checkpoints are paused. */
+const PAUSED_STALL_LIMIT: Millis = 5 * MINUTE;
+const CLONE_ATTEMPTS = 3;
+/** A first upload of more data runs before the checkpoints are paused. */
+const LARGE_UPLOAD: Bytes = GIB;
 const STORAGE_LIMIT: Millis = MINUTE;
 const CLEANUP_LIMIT: Millis = 20 * SECOND;
 /** The coarsest modification time of a file system. */
@@ -90,8 +98,8 @@ export const withStorageError = (activity: string, error: string | null): string
 
 interface Pass {
   readonly id: string;
-  readonly addedBytes: Bytes;
   readonly restoredBytes: Bytes;
+  readonly files: number;
 }
 
 /** Runs restic with these arguments and the files to store. */
@@ -132,6 +140,9 @@ class Snapshot {
   #activity = '';
   /** Set while restic retries a request. */
   #failing: { readonly error: string; readonly since: Millis } | null = null;
+  #hasFirstPass = false;
+  /** By all passes. */
+  #addedBytes: Bytes = 0;
   /** The restic snapshots to forget in the end. */
   #leftovers: { readonly restic: Restic; readonly tags: readonly string[] } | null = null;
 
@@ -158,9 +169,10 @@ class Snapshot {
     // The files that the flush wrote must look older than the first pass.
     await Promise.all([this.#prepare(restic), sleep(TIME_RESOLUTION + POLL)]);
     this.#leftovers = { restic, tags: [name] };
-    const { lastWrite, settings, ...copy } = await this.#copy(restic, path);
+    const { lastWrite, settings, files: _, ...copy } = await this.#copy(restic, path);
     const metadata: SnapshotMetadata = {
       ...copy,
+      addedBytes: this.#addedBytes,
       name,
       path,
       lastWrite: { seconds: lastWrite.ts.t, increment: lastWrite.ts.i, term: lastWrite.t },
@@ -173,7 +185,7 @@ class Snapshot {
     };
     this.#signal.throwIfAborted();
     // From here on the metadata may exist, even if writing it fails.
-    this.#leftovers = { restic, tags: [name, FIRST_PASS] };
+    this.#leftovers = this.#hasFirstPass ? { restic, tags: [name, FIRST_PASS] } : null;
     if (this.#job.part === undefined)
       await this.#withFiles((files) => writeSnapshotMetadata(files, metadata));
     // Its lag is expected only while the job runs.
@@ -184,7 +196,6 @@ class Snapshot {
   /** Best effort: deleting the Backup removes whatever remains. */
   async cleanUp(): Promise<void> {
     this.#server.close();
-    await this.#member.clone.discard().catch(() => {});
     await removeRecordFile(this.#member.dataPath()).catch(() => {});
     // restic would lock the repository against the other parts.
     if (this.#leftovers === null || this.#job.part === 'later') return;
@@ -233,56 +244,98 @@ class Snapshot {
   }
 
   async #copy(restic: Restic, path: string): Promise<Copy> {
-    let obstacle = await this.#member.clone.obstacle();
-    try {
-      if (obstacle === null) return await this.#copyClone(restic, path);
-    } catch (error) {
-      if (!(error instanceof CloneFailure)) throw error;
-      obstacle = error.message;
-      await this.#member.clone.discard();
+    const { online, stallLimit } = this.#job;
+    let obstacle = '';
+    for (const clone of this.#member.clones.filter(({ method }) => online || method !== 'online')) {
+      const copy = (await clone.obstacle()) ?? (await this.#tryClone(clone, restic, path));
+      if (typeof copy !== 'string') return copy;
+      obstacle = copy;
     }
-    if (this.#job.stallLimit !== undefined && (await this.#stallsWrites()))
+    if (stallLimit !== undefined && (await this.#stallsWrites()))
       throw new Error(`${obstacle}; two passes would stall writes for too long`);
     return { ...(await this.#copyInTwoPasses(restic, path)), method: 'twoPass', methodReason: obstacle };
   }
 
-  async #copyClone(restic: Restic, path: string): Promise<Copy> {
-    const { clone } = this.#member;
+  /** Returns the copy, or why this kind of clone gives none. */
+  async #tryClone(clone: Clone, restic: Restic, path: string): Promise<Copy | string> {
+    const isOnline = clone.method === 'online';
+    if (isOnline && this.#job.online?.isFirst && (await usedBytes(path)) > LARGE_UPLOAD)
+      await this.#firstPass(restic, path);
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const copy = await this.#copyClone(clone, restic, path);
+        return isOnline ? { ...copy, online: true } : { ...copy, method: 'reflink' };
+      } catch (error) {
+        if (!(error instanceof CloneFailure)) throw error;
+        this.#member.log.warn("a snapshot's clone failed", { attempt, error: error.message });
+        if (!(error instanceof SpoiledClone) || attempt === CLONE_ATTEMPTS) return error.message;
+      }
+      // mongod may be restarting.
+      await this.#catchUp(REPLICATION_LIMIT);
+    }
+  }
+
+  async #copyClone(clone: Clone, restic: Restic, path: string): Promise<Copy> {
     const { interrupts, stallLimit } = this.#job;
     const settings = await this.#recordSettings(path);
-    const guard = await startUnlockGuard(this.#config);
+    const guard = await startGuard(this.#config);
+    if (guard === null) throw new CloneFailure('the process that guards the lock did not start');
     const ended = new AbortController();
+    const signal = AbortSignal.any([this.#signal, ended.signal]);
+    const attempt: CloneAttempt = { path, guard, signal, fail: (failure) => ended.abort(failure) };
     try {
-      await clone.prepare();
-      await this.#awaitPermission('reflink');
-      const signal = AbortSignal.any([this.#signal, clone.watchSpace(ended.signal)]);
+      await this.#awaitPermission(clone.method);
+      await clone.prepare(attempt);
       const bound = { guard, limit: stallLimit ?? SNAPSHOT_LOCK_LIMIT, stalls: stallLimit !== undefined };
-      const [size, locked] = await this.#underLock({ signal, interrupts, bound }, (lockSignal) =>
-        clone.create(path, lockSignal),
+      const [, locked] = await this.#underLock({ signal, interrupts, bound }, (signal) =>
+        clone.capture({ ...attempt, signal }),
       );
+      await clone.complete(attempt);
       // The entry could leave the oplog while restic reads.
       await this.#confirm(locked.lastWrite, signal);
-      const pass = await this.#unlockedPass('copying the clone', signal, (args, run) =>
-        // restic stores a relative path as it is given.
-        runUnlocked(restic, [...args, '--force', `.${path}`], { ...run, cwd: clone.root }),
-      );
-      if (pass.restoredBytes !== size) throw new CloneFailure('the clone changed while restic read it');
-      return { ...pass, ...locked, settings, method: 'reflink' };
+      return { ...(await this.#readClone(clone, restic, attempt)), ...locked, settings };
     } finally {
       ended.abort();
-      guard.stop();
-      await clone.discard();
+      this.#reportUnlocked();
+      await clone.discard().finally(guard.stop);
     }
+  }
+
+  async #readClone(clone: Clone, restic: Restic, attempt: CloneAttempt): Promise<Pass> {
+    const [activity, limit] =
+      clone.method === 'online'
+        ? ['copying the files while checkpoints are paused', PAUSED_STALL_LIMIT]
+        : ['copying the clone', UNLOCKED_STALL_LIMIT];
+    const pass = await this.#pass(activity, attempt.signal, limit, (args, run) =>
+      // restic stores a relative path as it is given.
+      runUnlocked(restic, [...args, '--force', `.${attempt.path}`], {
+        ...this.#waitingRun,
+        ...run,
+        cwd: clone.root,
+      }),
+    );
+    await clone.verify(pass, attempt).catch(async (error: unknown) => {
+      // `restic forget` would lock the repository against the other parts.
+      await this.#withFiles((files) => files.remove(`${REPOSITORY}/snapshots/${pass.id}`)).catch(() => {});
+      throw error;
+    });
+    return pass;
+  }
+
+  #firstPass(restic: Restic, path: string): Promise<Pass> {
+    this.#hasFirstPass = true;
+    const options = [path, ...exclusionOptions(path), '--force', `--tag=${FIRST_PASS}`];
+    return this.#pass('copying the files', this.#signal, UNLOCKED_STALL_LIMIT, (args, run) =>
+      runUnlocked(restic, [...args, ...options], { ...this.#waitingRun, ...run })
+        // mongod may delete files meanwhile.
+        .catch((error: unknown) => hasFailed(error, 'incomplete') || Promise.reject(error)),
+    );
   }
 
   async #copyInTwoPasses(restic: Restic, path: string): Promise<Copy> {
     const began = Date.now();
     const files = [path, ...exclusionOptions(path)];
-    const first = await this.#unlockedPass('copying the files', this.#signal, (args, run) =>
-      runUnlocked(restic, [...args, ...files, '--force', `--tag=${FIRST_PASS}`], run)
-        // mongod may delete files meanwhile.
-        .catch((error: unknown) => hasFailed(error, 'incomplete') || Promise.reject(error)),
-    );
+    const first = await this.#firstPass(restic, path);
     await markChanged(path, began - TIME_RESOLUTION);
     const settings = await this.#recordSettings(path);
     await this.#awaitPermission('twoPass');
@@ -296,7 +349,7 @@ class Snapshot {
         }),
     );
     await this.#confirm(locked.lastWrite, this.#signal);
-    return { ...second, ...locked, settings, addedBytes: first.addedBytes + second.addedBytes };
+    return { ...second, ...locked, settings };
   }
 
   async #stallsWrites(): Promise<boolean> {
@@ -314,8 +367,6 @@ class Snapshot {
       async () => this.#context.entry().mayLock === true,
     );
     this.#report('locking the member', { stage: 'locked', doneBytes: 0 });
-    // `fsyncLock` writes the cache too, and blocks writes meanwhile.
-    await untilQuick(QUICK_FLUSH, () => this.#flush());
   }
 
   #flush(): Promise<unknown> {
@@ -327,6 +378,9 @@ class Snapshot {
   /** A full disk must not prevent a snapshot, which then has its settings but no record to compare a restore with. */
   async #recordSettings(path: string): Promise<DatabaseSettings | undefined> {
     this.#report('reading the settings');
+    // The record must have the member's own interval of checkpoints.
+    const [, online] = this.#member.clones;
+    await bounded(systemClock, abortable(online.pause.release(), this.#signal), MINUTE);
     // A rehearsal that was sent just before this snapshot may have begun to sample since.
     await this.#endSampling();
     const record = await readRecord({
@@ -358,7 +412,9 @@ class Snapshot {
     });
   }
 
-  #underLock<T>(options: LockOptions, work: (signal: AbortSignal) => Promise<T>): Promise<[T, Locked]> {
+  async #underLock<T>(options: LockOptions, work: (signal: AbortSignal) => Promise<T>): Promise<[T, Locked]> {
+    // `fsyncLock` writes the cache too, and blocks writes meanwhile.
+    await untilQuick(QUICK_FLUSH, () => this.#flush());
     return underLock(this.#member, this.#server, options, work).finally(() => this.#reportUnlocked());
   }
 
@@ -382,12 +438,6 @@ class Snapshot {
       signal,
     );
     if (!present) throw new Error('the last write in the snapshot was rolled back');
-  }
-
-  #unlockedPass(activity: string, signal: AbortSignal, backup: Backup): Promise<Pass> {
-    return this.#pass(activity, signal, UNLOCKED_STALL_LIMIT, (args, run) =>
-      backup(args, { ...this.#waitingRun, ...run }),
-    );
   }
 
   async #pass(activity: string, signal: AbortSignal, stallLimit: Millis, backup: Backup): Promise<Pass> {
@@ -418,7 +468,8 @@ class Snapshot {
     );
     const { snapshot_id: id, data_added_packed: added, total_bytes_processed: restored } = summary;
     if (typeof id !== 'string') throw new Error('restic did not report a snapshot');
-    return { id, addedBytes: Number(added), restoredBytes: Number(restored) };
+    this.#addedBytes += Number(added);
+    return { id, restoredBytes: Number(restored), files: Number(summary['total_files_processed']) };
   }
 
   readonly #onRetry = (error: string | null): void => {

@@ -1,18 +1,13 @@
 /** Runs a part of a snapshot under `fsyncLock`, and ends the lock as soon as it must. */
 
-import { spawn } from 'node:child_process';
-import { extname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { asBelayError } from '../../../../base/error.ts';
-import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import { reveal } from '../../../../channel/wire.ts';
-import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
+import { formatDuration, type Millis, SECOND } from '../../../../base/units.ts';
 import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
-import { processEnvironment } from '../../../../system/environment.ts';
 import { CloneFailure } from './clone.ts';
 import type { SnapshotMember } from './context.ts';
+import type { Guard } from './guard.ts';
 import { lockCheck, needOf, primaryIn } from './lockWatch.ts';
 import type { Position, SnapshotServer } from './server.ts';
 
@@ -26,7 +21,7 @@ export interface LockOptions {
   /** The lock may stall writes for any time. */
   readonly interrupts: boolean;
   /** For a clone. The lock ends within `limit`, even if the agent dies or hangs, and with `stalls` writes may wait for it. */
-  readonly bound?: { readonly guard: UnlockGuard; readonly limit: Millis; readonly stalls: boolean };
+  readonly bound?: { readonly guard: Guard; readonly limit: Millis; readonly stalls: boolean };
 }
 
 export type Locked = Pick<
@@ -59,13 +54,12 @@ export async function underLock<T>(
   try {
     await member.lock.prepare();
     signal.throwIfAborted();
-    const began = performance.now();
     if (bound !== undefined) {
       const overdue = new CloneFailure(`the clone was not made within ${formatDuration(bound.limit)}`);
       timer = setTimeout(() => ended.abort(overdue), WORK_SHARE * bound.limit);
-      bound.guard.arm(bound.limit);
+      bound.guard.order({ kind: 'unlock', within: bound.limit });
     }
-    await member.lock.acquire(isPrimary);
+    await member.lock.acquire(isPrimary, bound !== undefined);
     signal.throwIfAborted();
     // The work may take a while to stop, and the member must not wait for that.
     signal.addEventListener('abort', () => void member.lock.release());
@@ -81,13 +75,13 @@ export async function underLock<T>(
       throw new Error('given up: the member restarted, or was unlocked');
     }
     await unlock(member);
-    const lockedMillis = Math.round(performance.now() - began);
+    const lockedMillis = Math.round(performance.now() - member.lock.requestedAt);
     return [result, { ...versions, ...stalls, lastWrite, capturedAt, lockedMillis }];
   } finally {
     clearTimeout(timer);
     ended.abort();
     await unlock(member);
-    bound?.guard.stop();
+    bound?.guard.order({ kind: 'unlock', within: null });
   }
 }
 
@@ -109,32 +103,4 @@ async function watch(check: () => Promise<string | null>, signal: AbortSignal): 
     }
   }
   return 'stopped';
-}
-
-const START_LIMIT: Millis = MINUTE;
-
-/** The agent's end of `unlockGuard.ts`. */
-interface UnlockGuard {
-  /** From now on the guard unlocks the member after `limit`, or when the agent dies. */
-  arm(limit: Millis): void;
-  stop(): void;
-}
-
-/** Resolves when the guard has logged in to the member. */
-export function startUnlockGuard(config: MemberGoalConfig): Promise<UnlockGuard> {
-  const script = fileURLToPath(new URL(`./unlockGuard${extname(import.meta.url)}`, import.meta.url));
-  const child = spawn(process.execPath, [script], {
-    stdio: ['pipe', 'pipe', 'ignore'],
-    detached: true,
-    env: processEnvironment({}),
-  });
-  const stop = (): void => void child.kill('SIGKILL');
-  const arm = (limit: Millis): void => void child.stdin.write(`${limit}\n`);
-  child.stdin.on('error', () => {}).write(`${JSON.stringify(reveal(config))}\n`);
-  const timer = setTimeout(stop, START_LIMIT);
-  return new Promise<UnlockGuard>((resolve, reject) => {
-    const failed = (): void => reject(new CloneFailure('the process that guards the lock did not start'));
-    child.on('error', failed).on('exit', failed);
-    child.stdout.once('data', () => resolve({ arm, stop }));
-  }).finally(() => clearTimeout(timer));
 }

@@ -29,6 +29,23 @@ export function awaitUnlock(input: PlannerInput, view: MemberView, change: strin
     : null;
 }
 
+const CHECKPOINT_OPTIONS: readonly string[] = ['storage.syncPeriodSecs', 'setParameter.syncdelay'];
+
+/** A new interval would spoil an online snapshot, and its undo could leave the checkpoints paused. */
+export function awaitCheckpoints(
+  { state }: PlannerInput,
+  { member: { name } }: MemberView,
+  options: readonly string[],
+): Decision | null {
+  const option = options.find((each) => CHECKPOINT_OPTIONS.includes(each));
+  const isOnline = sentJobs(state).some(
+    ({ via, task }) => via === name && task.kind === 'backup' && task.snapshot?.online,
+  );
+  return option && isOnline
+    ? wait('BackupRunning', `${name} will get ${option} after its online snapshot`, name)
+    : null;
+}
+
 export function guardUnlocked({ member }: { readonly member: string }, input: GuardInput): Refusal | null {
   const view = findView(input, member);
   return view !== undefined && isLocked(input.state, view)

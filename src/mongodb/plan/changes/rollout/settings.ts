@@ -28,7 +28,7 @@ import { memberOf } from '../../core/state.ts';
 import type { StepDefinition } from '../../core/stepDefinition.ts';
 import { groupsOf, isBeingReplaced } from '../../core/topology.ts';
 import type { RetryState, State } from '../../core/types.ts';
-import { awaitUnlock, guardUnlocked } from './fsyncLock.ts';
+import { awaitCheckpoints, awaitUnlock, guardUnlocked } from './fsyncLock.ts';
 import { CORRECT_OPTION, preflightHold } from './preflight.ts';
 import { needsSettings, optionsChange, settingsRetry } from './settingsNeed.ts';
 
@@ -84,6 +84,7 @@ function apply(input: PlannerInput, view: MemberView): Decision {
   const preflights = (observed.preflights ?? []).filter((check) => check.member === member.name);
   const held =
     awaitUnlock(input, view, 'the new settings') ??
+    awaitCheckpoints(input, view, optionsChange(state, member)?.options ?? []) ??
     preflightHold({ ...input, observed: { ...observed, preflights } }) ??
     backingOff(input, 'applySettings', member.name);
   const step: ApplySettings = {

@@ -25,7 +25,13 @@ export interface UnreportedBackup {
 export interface DesiredBackup
   extends Pick<
     BackupPolicy,
-    'storage' | 'schedules' | 'compression' | 'maxWriteStall' | 'replacePbmConfig' | 'proof'
+    | 'storage'
+    | 'schedules'
+    | 'compression'
+    | 'snapshotMethod'
+    | 'maxWriteStall'
+    | 'replacePbmConfig'
+    | 'proof'
   > {
   readonly pitr: boolean;
   readonly oplogSpan: Millis;
@@ -196,6 +202,7 @@ export interface SnapshotTask {
   readonly source: SnapshotSource;
   readonly interrupts: boolean;
   readonly stallLimit?: Millis;
+  readonly online?: { readonly isFirst: boolean };
   readonly backupMember?: boolean;
   readonly readData: boolean;
   readonly part?: 'first' | 'later';

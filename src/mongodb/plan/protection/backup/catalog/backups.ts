@@ -8,6 +8,7 @@ import { withStoredName } from '../../../../../model/kinds/backup.ts';
 import { codeFor } from '../../../../../model/kinds/problemTable.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import {
+  type MethodFields,
   methodFieldsOf,
   type SnapshotMetadata,
   type SnapshotPart,
@@ -87,7 +88,14 @@ export function withChecks(
   };
 }
 
-function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['snapshot']> {
+type SnapshotStatus = NonNullable<BackupStatus['snapshot']>;
+
+function methodStatus(copy: MethodFields): Pick<SnapshotStatus, 'method' | 'methodReason' | 'stalledWrites'> {
+  const { online, ...fields } = methodFieldsOf(copy);
+  return online ? { ...fields, method: 'online' } : fields;
+}
+
+function snapshotStatus(metadata: SnapshotMetadata): SnapshotStatus {
   const files = (copy: SnapshotMetadata | SnapshotPart) => {
     const { id, path, member, restoredBytes, addedBytes, lockedMillis, lastWrite } = copy;
     return {
@@ -98,7 +106,7 @@ function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['s
       restoredBytes,
       addedBytes,
       lockedMillis,
-      ...methodFieldsOf(copy),
+      ...methodStatus(copy),
     };
   };
   const parts = metadata.cluster?.parts.map((part) => ({
@@ -107,9 +115,10 @@ function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['s
     oplogId: part.oplogId,
   }));
   if (parts === undefined) return files(metadata);
-  const slowest = parts.find(({ method }) => method !== 'reflink') ?? parts[0];
+  const others = metadata.cluster?.parts.filter(({ method }) => method !== 'reflink');
+  const slowest = others?.find(({ online }) => !online) ?? others?.[0] ?? metadata.cluster?.parts[0];
   const stalledWrites = parts.some((part) => part.stalledWrites);
-  return { ...files(metadata), ...methodFieldsOf({ ...slowest, stalledWrites }), parts };
+  return { ...files(metadata), ...methodStatus({ ...slowest, stalledWrites }), parts };
 }
 
 /** Where the data ends in the oplog, and its time of day. `job` is when the backup ran, by the control plane's clock. */

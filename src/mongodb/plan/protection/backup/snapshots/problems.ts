@@ -1,9 +1,12 @@
 /** Why snapshots are refused, wait, fail to upload or stall writes. */
 
-import { editSpec, type Remedy } from '../../../../../model/remedies/remedy.ts';
+import { formatDuration, type Millis, SECOND } from '../../../../../base/units.ts';
+import { editSpec, manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
 import { isBackupsOnly } from '../../../core/activity/adoption.ts';
 import { isTakingSnapshot } from '../../../core/activity/backup.ts';
 import { brief } from '../../../core/brief.ts';
+import { findView } from '../../../core/cluster.ts';
+import { configRowOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { goodBackups, isSnapshot, needsBase, storageNameOf, unfinishedBackups } from '../catalog/backups.ts';
@@ -12,6 +15,7 @@ import { oplogHosts } from '../methods.ts';
 import { databaseObstacle } from '../queue.ts';
 import { isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
+import { onlineObstacle, wantsOnline } from './snapshotLock.ts';
 import {
   failingUpload,
   outdatedAgent,
@@ -21,6 +25,8 @@ import {
   snapshotWait,
   stallAdvice,
 } from './snapshots.ts';
+
+const LONG_LOCK: Millis = 5 * SECOND;
 
 const LOGICAL_BACKUP: Remedy = {
   action: 'CreateBackup',
@@ -37,9 +43,37 @@ export function snapshotProblems(input: PlannerInput): readonly ProblemDraft[] {
   return [
     ...scheduled.flatMap(({ storage = main }) => [snapshotRefusal(input, storage), outdatedAgent(input)]),
     failingUpload(input),
+    lockProblem(input),
     stall ? problem('SnapshotStallsWrites', `during a snapshot, ${stall}`) : null,
     ...(queued === undefined ? [] : waitProblems(input, queued)),
   ].filter((each) => each !== null);
+}
+
+/** The last snapshot took two passes, although the spec asks for online ones, or with a lock that clients had to wait for. */
+function lockProblem(input: PlannerInput): ProblemDraft | null {
+  const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
+  const [longest] = (snapshot?.parts ?? (snapshot ? [snapshot] : []))
+    .filter(({ method }) => method === 'twoPass')
+    .toSorted((a, b) => b.lockedMillis - a.lockedMillis);
+  const view = longest && findView(input, longest.member);
+  if (longest === undefined || view === undefined) return null;
+  const { member, lockedMillis, stalledWrites, methodReason } = longest;
+  const locked = `the last snapshot locked ${member} for ${formatDuration(lockedMillis)}`;
+  if (wantsOnline(input.desired))
+    return problem(
+      'SnapshotNotOnline',
+      `${locked}, and was not online: ${(view.facts && onlineObstacle(input, view)) ?? methodReason}`,
+    );
+  if (lockedMillis < LONG_LOCK || (!stalledWrites && configRowOf(view, input.all)?.hidden)) return null;
+  const waiting = stalledWrites
+    ? 'all majority writes'
+    : 'index builds, and causally consistent reads from it,';
+  return problem(
+    'SnapshotLockedLong',
+    `${locked}; ${waiting} had to wait`,
+    editSpec('set spec.backup.snapshotMethod: Online', 'spec.backup.snapshotMethod'),
+    manual('or add a hidden member without a vote, or use a filesystem with reflinks, such as XFS'),
+  );
 }
 
 /** A snapshot for which no member can be locked is a warning at first, and later makes BackupReady False. */

@@ -1,8 +1,9 @@
 /** Decides whether a member may be locked for a snapshot, and whether that may stall writes. */
 
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
-import { writeStallLimit } from '../../../../../model/kinds/snapshotRules.ts';
-import { cloneObstacle, SNAPSHOT_LOCK_LIMIT } from '../../../../../protocol/snapshot.ts';
+import { onlineSnapshotProblem, writeStallLimit } from '../../../../../model/kinds/snapshotRules.ts';
+import { supports, upgradeAdvice } from '../../../../../protocol/features.ts';
+import { cloneObstacle, SNAPSHOT_LOCK_LIMIT, spaceObstacle } from '../../../../../protocol/snapshot.ts';
 import { isBackupsOnly } from '../../../core/activity/adoption.ts';
 import { sentJobs } from '../../../core/activity/backup.ts';
 import { checkAvailability, commitsWrites, fullyHealthy } from '../../../core/availability/check.ts';
@@ -12,6 +13,7 @@ import { type GuardInput, type Refusal, refuse } from '../../../core/guard.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf, replicaSetOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { BACKGROUND_STEP, memberTarget, NO_CONFLICTS, type StepTable } from '../../../core/stepDefinition.ts';
+import { componentOf } from '../../../core/topology.ts';
 import type { Desired, State } from '../../../core/types.ts';
 import { withSentJob } from '../state.ts';
 import type { RunningJob } from '../types.ts';
@@ -57,9 +59,28 @@ function decide(input: PlannerInput, view: MemberView, whyLong: string | null): 
     : { obstacle: `the lock of ${name} would stall writes for too long: ${whyLong}` };
 }
 
+export const wantsOnline = ({ backup }: Desired): boolean => backup?.snapshotMethod === 'Online';
+
+/** Why the member cannot have an online snapshot; null if it can. */
+export function onlineObstacle({ desired }: PlannerInput, { member, facts }: MemberView): string | null {
+  if (!supports(facts, 'onlineSnapshots')) return upgradeAdvice(member.host, 'onlineSnapshots');
+  return (
+    onlineSnapshotProblem(
+      member.deployedVersion ?? desired.version,
+      componentOf(desired, member)?.mongodConfig,
+    ) ?? (facts?.volume ? spaceObstacle(facts.volume) : 'its agent has not reported its free space')
+  );
+}
+
 /** For a snapshot that would start now. */
-export const plannedLock = (input: PlannerInput, view: MemberView): LockDecision =>
-  decide(input, view, cloneObstacle(view.facts?.volume));
+export function plannedLock(input: PlannerInput, view: MemberView): LockDecision {
+  const obstacle = cloneObstacle(view.facts?.volume);
+  return decide(
+    input,
+    view,
+    obstacle !== null && wantsOnline(input.desired) ? onlineObstacle(input, view) : obstacle,
+  );
+}
 
 /** For a running snapshot. Its agent chooses the method, and keeps the limit that the job started with. */
 export function requestedLock(input: PlannerInput, { via, requestId, task }: RunningJob): LockDecision {
@@ -67,7 +88,8 @@ export function requestedLock(input: PlannerInput, { via, requestId, task }: Run
   if (view === undefined) return { obstacle: `${via} was removed` };
   const method = view.facts?.backup?.requests.find(({ id }) => id === requestId)?.progress?.method;
   const { stallLimit = Number.POSITIVE_INFINITY } = (task.kind === 'backup' && task.snapshot) || {};
-  if (method !== 'reflink') return decide(input, view, 'the snapshot takes two passes');
+  if (method === undefined || method === 'twoPass')
+    return decide(input, view, 'the snapshot takes two passes');
   const kept = stallLimit <= (stallLimitOf(input.desired) ?? 0);
   return decide(input, view, kept ? null : 'the limit was set after the snapshot had started');
 }

@@ -11,6 +11,7 @@ import { withoutBackupSteps } from '../plan.ts';
 import { withBackup, withSentJob } from '../state.ts';
 import { backupStatuses, backupSummary } from '../status.ts';
 import type { BackupStatus, DesiredBackup } from '../types.ts';
+import { snapshotProblems } from './problems.ts';
 import { snapshotRefusal } from './snapshots.ts';
 
 const SNAPSHOT = { type: 'snapshot' } as const;
@@ -45,7 +46,14 @@ function report(
   f.requests = [{ id, state: 'running', startedAt: f.now, message: stage, progress }];
 }
 
-function addTaken(f: BackupFixture, name: string, index: number, spec = {}, lockedMillis = 0): void {
+function addTaken(
+  f: BackupFixture,
+  name: string,
+  index: number,
+  spec = {},
+  lockedMillis = 0,
+  fields = {},
+): void {
   f.add(name, 'Succeeded', { ...SNAPSHOT, ...spec });
   const snapshot = {
     id: '',
@@ -54,6 +62,7 @@ function addTaken(f: BackupFixture, name: string, index: number, spec = {}, lock
     restoredBytes: 0,
     addedBytes: 0,
     lockedMillis,
+    ...fields,
   };
   f.backups = f.backups.map((b) => (b.name === name ? { ...b, status: { ...b.status, snapshot } } : b));
 }
@@ -187,6 +196,23 @@ describe('the member', () => {
   });
 });
 
+test.each([
+  [{}, 4000, {}, /^$/],
+  [{}, 9000, { method: 'reflink' }, /^$/],
+  [{}, 9000, {}, /SnapshotLockedLong .* for 9 s; index builds, and causally/],
+  [{}, 9000, { stalledWrites: true }, /SnapshotLockedLong .* all majority writes/],
+  [{ snapshotMethod: 'Online' }, 900, { methodReason: 'a checkpoint' }, /SnapshotNotOnline .*: a checkpoint/],
+] as const)('with %o, the status explains a lock of %i ms with %o', (policy, millis, fields, expected) => {
+  const f = new BackupFixture(policy);
+  f.volume = { id: 'v', totalBytes: 80 * GIB, freeBytes: 40 * GIB };
+  addTaken(f, 'last', 1, {}, millis, { method: 'twoPass', ...fields });
+  expect(
+    snapshotProblems(f.scene())
+      .map(({ code, message }) => `${code} ${message}`)
+      .join(),
+  ).toMatch(expected);
+});
+
 describe('with a member down', () => {
   const XFS = { id: 'v', totalBytes: 80 * GIB, freeBytes: 12 * GIB, usedBytes: 10 * GIB, reflinks: true };
 
@@ -224,8 +250,19 @@ describe('with a member down', () => {
   ])('the setting is advised only if it helps: volume %o', (volume, helps) => {
     const waiting = degraded({}, volume);
     expect(waiting.state.backup?.job).toBeNull();
-    expect(statusOf(waiting, 's')?.message?.includes('maxWriteStall')).toBe(helps);
+    expect(statusOf(waiting, 's')?.message?.includes('set spec.backup.maxWriteStall')).toBe(helps);
     expect(degraded({ maxWriteStall: '3s' }, volume).state.backup?.job !== null).toBe(helps);
+  });
+
+  test('without reflinks, an online snapshot is advised, and gets a bounded stall if the volume has room', () => {
+    const [policy, ext4] = [{ maxWriteStall: '3s', snapshotMethod: 'Online' } as const, { reflinks: false }];
+    expect(statusOf(degraded({}, ext4), 's')?.message).toContain(
+      'snapshotMethod: Online, and spec.backup.maxWriteStall',
+    );
+    expect(degraded(policy, ext4).state.backup?.job?.task).toMatchObject({
+      snapshot: { online: { isFirst: true }, stallLimit: 3000 },
+    });
+    expect(statusOf(degraded(policy, { ...ext4, freeBytes: GIB }), 's')?.message).toContain('of free space');
   });
 
   test('only a clone gets the lock, and only while the spec still accepts its limit', () => {

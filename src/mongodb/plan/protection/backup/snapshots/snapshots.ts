@@ -24,8 +24,8 @@ import { destinationNames } from '../destinations.ts';
 import { fileLayoutOf } from '../fileLayout.ts';
 import { mountObstacle } from '../mounts.ts';
 import { backedUpSets, isContinuous } from '../state.ts';
-import type { BackupRequest, BackupTask, SnapshotTask } from '../types.ts';
-import { plannedLock, stallLimitOf } from './snapshotLock.ts';
+import type { BackupRequest, BackupStatus, BackupTask, SnapshotTask } from '../types.ts';
+import { plannedLock, stallLimitOf, wantsOnline } from './snapshotLock.ts';
 
 /** A member that is only restarting is back within this time. */
 export const SNAPSHOT_PATIENCE: Millis = 5 * MINUTE;
@@ -92,6 +92,15 @@ export function outdatedAgent({ observed, desired, all }: PlannerInput): Problem
   return host === undefined ? null : { code: 'AgentUnsupported', message: upgradeAdvice(host, 'snapshots') };
 }
 
+const takenSnapshots = (
+  input: PlannerInput,
+  storage: string,
+): readonly NonNullable<BackupStatus['snapshot']>[] =>
+  storedBackups(input).flatMap(({ status }) => (status.storage === storage && status.snapshot) || []);
+
+const copiedMembers = (input: PlannerInput, storage: string): readonly string[] =>
+  takenSnapshots(input, storage).flatMap(({ parts, member }) => parts?.map((part) => part.member) ?? member);
+
 /**
  * Members that writes do not need come first. The files of two members have little in common, so within a class the member
  * of the last snapshot comes first. A locked member saves no oplog, which outweighs both if the last lock was long.
@@ -103,10 +112,7 @@ function candidates(
   oplogHosts: readonly string[] = [],
 ): readonly MemberView[] {
   const all = viewsOfSet(input, set);
-  const taken = storedBackups(input).flatMap(
-    ({ status }) => (status.storage === storage && status.snapshot) || [],
-  );
-  const used = taken.flatMap(({ parts, member }) => parts?.map((part) => part.member) ?? member);
+  const [taken, used] = [takenSnapshots(input, storage), copiedMembers(input, storage)];
   const locksLong =
     (taken.at(-1)?.lockedMillis ?? 0) > Math.max(MINUTE, input.desired.backup?.oplogSpan ?? 0);
 
@@ -163,18 +169,24 @@ const chosenMember = (
 ): MemberView | undefined =>
   candidates(input, storage, set, oplogHosts).find((view) => memberObstacle(input, view, storage) === null);
 
-/** The change of `maxWriteStall` with which a waiting snapshot would start; null if there is none. */
+/** The change of the spec with which a waiting snapshot would start; null if there is none. */
 export function stallAdvice(input: PlannerInput, storage: string): string | null {
   const { desired } = input;
   if (desired.backup === undefined) return null;
   const { maxWriteStall, ...rest } = desired.backup;
-  const backup = maxWriteStall === undefined ? { ...rest, maxWriteStall: '10s' } : rest;
-  const changed = { ...input, desired: { ...desired, backup } };
-  if ((snapshotRefusal(changed, storage) ?? outdatedAgent(changed)) !== null) return null;
-  if (!backedUpSets(input).every(({ name }) => chosenMember(changed, storage, name))) return null;
-  return maxWriteStall === undefined
-    ? 'set spec.backup.maxWriteStall, such as 10s, to accept a short stall of writes'
-    : 'remove spec.backup.maxWriteStall to accept a longer stall of writes';
+  const helps = (backup: typeof desired.backup): boolean => {
+    const changed = { ...input, desired: { ...desired, backup } };
+    if ((snapshotRefusal(changed, storage) ?? outdatedAgent(changed)) !== null) return false;
+    return backedUpSets(input).every(({ name }) => chosenMember(changed, storage, name));
+  };
+  const setLimit = 'spec.backup.maxWriteStall, such as 10s, to accept a short stall of writes';
+  const limited = { ...rest, maxWriteStall: maxWriteStall ?? '10s' };
+  if (maxWriteStall === undefined && helps(limited)) return `set ${setLimit}`;
+  if (!wantsOnline(desired) && helps({ ...limited, snapshotMethod: 'Online' }))
+    return `set spec.backup.snapshotMethod: Online${stallLimitOf(desired) === null ? `, and ${setLimit}` : ''}`;
+  return maxWriteStall !== undefined && helps(rest)
+    ? 'remove spec.backup.maxWriteStall to accept a longer stall of writes'
+    : null;
 }
 
 /** The bounded stall that a snapshot would cause now; null if it would cause none. */
@@ -255,6 +267,9 @@ function memberTask(
     },
     interrupts,
     ...(stallLimit !== null && { stallLimit }),
+    ...(wantsOnline(desired) && {
+      online: { isFirst: !copiedMembers(input, storage).includes(view.member.name) },
+    }),
     ...(isBackupsOnly(input.state) && { backupMember: true }),
     readData: last?.status.problem !== undefined || hasUnrepairedDamage(input, storage),
   };

@@ -1,0 +1,76 @@
+/**
+ * A copy of a member's data files that shares their blocks (reflinks). It is made in an instant, and takes up space only
+ * as mongod overwrites the originals.
+ */
+import { constants } from 'node:fs';
+import { copyFile, mkdir, readlink, rm, stat, symlink, truncate } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { inLanes } from '../../../../base/lanes.ts';
+import type { Bytes } from '../../../../base/units.ts';
+import { cloneObstacle } from '../../../../protocol/snapshot.ts';
+import { readSpace, usedBytes } from '../../../core/host/space.ts';
+import { Clone, type CloneAttempt, type CloneContents, CloneFailure, FILES_AT_ONCE } from './clone.ts';
+import { dataFiles } from './files.ts';
+
+const UNSUPPORTED: readonly unknown[] = ['ENOTSUP', 'EOPNOTSUPP', 'ENOTTY', 'ENOSYS', 'EXDEV', 'EINVAL'];
+
+const reflink = (from: string, to: string): Promise<void> =>
+  copyFile(from, to, constants.COPYFILE_FICLONE_FORCE);
+
+let probes = 0;
+
+/** Clones one small data file. Null if that gives no answer, as before mongod's first start or on a full disk. */
+export async function supportsReflinks(dataPath: string): Promise<boolean | null> {
+  const probe = join(dirname(dataPath), `reflink-probe-${probes++}`);
+  try {
+    await reflink(join(dataPath, 'storage.bson'), probe);
+    await rm(probe, { force: true });
+    return true;
+  } catch (error) {
+    return UNSUPPORTED.includes((error as NodeJS.ErrnoException).code) ? false : null;
+  }
+}
+
+export class ReflinkClone extends Clone {
+  readonly method = 'reflink';
+  protected readonly directoryName = 'snapshot-clone';
+  #size: Bytes = 0;
+
+  async obstacle(): Promise<string | null> {
+    const path = this.dataPath();
+    const [reflinks, space] = [await supportsReflinks(path), readSpace(path)];
+    if (reflinks === null || space === null) return 'a test clone on its volume failed';
+    return cloneObstacle({ ...space, reflinks, usedBytes: reflinks ? await usedBytes(path) : 0 });
+  }
+
+  capture({ path, signal }: CloneAttempt): Promise<void> {
+    const target = join(this.root, path);
+    return this.step(signal, async () => {
+      await mkdir(target, { recursive: true, mode: 0o700 });
+      const files: string[] = [];
+      for await (const { name, entry } of dataFiles(path)) {
+        const [from, to] = [join(path, name), join(target, name)];
+        if (entry.isDirectory()) await mkdir(to, { mode: (await stat(from)).mode });
+        else if (entry.isSymbolicLink()) await symlink(await readlink(from), to);
+        else if (entry.isFile()) files.push(name);
+      }
+      this.#size = 0;
+      await inLanes(files, FILES_AT_ONCE, async (name) => {
+        signal.throwIfAborted();
+        await reflink(join(path, name), join(target, name));
+        const { size } = await stat(join(target, name));
+        this.#size += size;
+      });
+    });
+  }
+
+  async verify({ restoredBytes }: CloneContents): Promise<void> {
+    if (restoredBytes !== this.#size) throw new CloneFailure('the clone changed while restic read it');
+  }
+
+  /** Deleting does not free a file that restic still has open. */
+  protected async release(root: string): Promise<void> {
+    for await (const { name, entry } of dataFiles(root))
+      if (entry.isFile()) await truncate(join(root, name)).catch(() => {});
+  }
+}
