@@ -23,11 +23,8 @@ interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'informer' | 'clock' 
 const INTERVAL: Millis = waitingPeriod(MINUTE);
 
 async function cleanStorage(deps: Deps, storage: StoredObject<'BackupStorage'>): Promise<void> {
-  const {
-    store,
-    informer,
-    provider: { storages },
-  } = deps;
+  const { store, informer } = deps;
+  const { storages } = deps.provider;
   const { namespace, name, uid } = storage.metadata;
   const setting = `recordsCleaned/${uid}`;
   if ((await store.getSetting(setting)) !== null) return;

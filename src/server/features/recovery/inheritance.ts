@@ -13,8 +13,7 @@ import { NAMED_SECRETS, namedSecret, recoverySecrets } from '../../../mongodb/ef
 import { pathOf } from '../../../mongodb/effects/core/objectIndex.ts';
 import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { addressesIn } from '../../../mongodb/plan/protection/recovery/applications.ts';
-import type { DatabaseRecord } from '../../../mongodb/plan/protection/recovery/record.ts';
-import { secretNamesIn } from '../../../mongodb/plan/protection/recovery/record.ts';
+import { type DatabaseRecord, secretNamesIn } from '../../../mongodb/plan/protection/recovery/record.ts';
 import { type Identity, requireRole } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { noteOrigin, secretOrigin } from '../../objects/secretOrigins.ts';
@@ -24,7 +23,7 @@ import type { StoredRecord } from './recordFile.ts';
 import { type Actor, auditSecrets, CONTROL_PLANE } from './secretAudit.ts';
 import type { RecoverySource } from './source.ts';
 
-type Database = Omit<ObjectKey, 'kind'>;
+export type Database = Omit<ObjectKey, 'kind'>;
 
 type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'audit'>;
 

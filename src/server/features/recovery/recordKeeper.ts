@@ -50,9 +50,9 @@ interface Deps extends ContentDeps, Pick<ApiDeps, 'clock' | 'log' | 'audit'> {
 /** The record of one database on one storage. */
 interface Entry {
   isQueued: boolean;
-  /** Of the place, the password and the content, when the file was last known to be current. */
+  /** A hash of the place, the password and the content, when the file was last known to be current. */
   digest?: string | undefined;
-  /** Of that digest and the file. Decrypting takes a tenth of a second, so an unchanged file is not opened again. */
+  /** A hash of `digest` and the file. Decrypting takes a tenth of a second, so an unchanged file is not opened again. */
   fileDigest?: string;
   /** The next attempt reads the file, even if the record has not changed. */
   readsBack?: boolean;

@@ -5,8 +5,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { malformed, notFound, permanent, refused } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { formatList, formatMoment } from '../../../base/units.ts';
-import type { ObjectKey } from '../../../engine/store.ts';
-import { isKind, type StoredObject } from '../../../engine/store.ts';
+import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
@@ -30,12 +29,17 @@ import { authorizeDocument } from '../../objects/namespaceAccess.ts';
 import { applyDocument, getObject } from '../../objects/objects.ts';
 import { hostsOf, uncertified } from '../external/discovery.ts';
 import { withPendingSecrets } from '../preview/pendingSecrets.ts';
-import { authorizeRecord, type Caller, inherit, noRecordText, restoreUsers } from './inheritance.ts';
+import {
+  authorizeRecord,
+  type Caller,
+  type Database,
+  inherit,
+  noRecordText,
+  restoreUsers,
+} from './inheritance.ts';
 import { refuseLivingOriginal } from './original.ts';
 import { findRecoverySource, importSource, type RecoverySource, writableStorages } from './source.ts';
 import { takeOver } from './takeOver.ts';
-
-type Database = Omit<ObjectKey, 'kind'>;
 
 /** These change the database, or choose its data. */
 const NOT_WITH_TAKE_OVER = [

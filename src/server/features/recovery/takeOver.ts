@@ -7,7 +7,7 @@ import { ignoring, refused } from '../../../base/error.ts';
 import { secret } from '../../../base/secret.ts';
 import { formatList, formatMoment, SECOND } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
-import { isKind, type ObjectKey } from '../../../engine/store.ts';
+import { isKind } from '../../../engine/store.ts';
 import { namedSource } from '../../../model/kinds/dataSource.ts';
 import { editable } from '../../../model/schema/editable.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
@@ -27,11 +27,9 @@ import type { ApiDeps } from '../../deps.ts';
 import { applyDocument } from '../../objects/objects.ts';
 import { recreateObject } from '../../objects/recreate.ts';
 import { type Handover, handoverPrefixes, openHandover } from './handover.ts';
-import { type Caller, inherit, restoreUsers } from './inheritance.ts';
+import { type Caller, type Database, inherit, restoreUsers } from './inheritance.ts';
 import { connectedHosts, membersOnHosts } from './original.ts';
 import { type RecoverySource, writableStorages } from './source.ts';
-
-type Database = Omit<ObjectKey, 'kind'>;
 
 const WITHOUT_TAKE_OVER =
   'try another --storage; otherwise, to lose no write, stop the applications, wait until the archive has their last write, stop the old agents and members, and recover without --take-over';
@@ -136,8 +134,9 @@ export async function takeOver(
   const { spec, notes } = withExistingStorages(database.spec, storages);
 
   const inherited = await inherit(deps, key, source, { caller, mode: 'takeOver' });
+  const creation = { by: caller.by, dryRun: false, absent: 'create' } as const;
   const restored = await restoreUsers(deps, key, source.record, (user) =>
-    applyDocument(deps, user, namespace, { by: caller.by, dryRun: false, absent: 'create' }),
+    applyDocument(deps, user, namespace, creation),
   );
   await storeState(deps, handover, found, storages);
   for (const object of handover.related)
@@ -159,9 +158,7 @@ export async function takeOver(
   // Without an object, the host could not be declared lost.
   for (const host of missingHosts) {
     const document = { apiVersion: API_VERSION, kind: 'Host', metadata: { name: host }, spec: {} };
-    await applyDocument(deps, document, 'default', { by: caller.by, dryRun: false, absent: 'create' }).catch(
-      ignoring('AlreadyExists'),
-    );
+    await applyDocument(deps, document, 'default', creation).catch(ignoring('AlreadyExists'));
   }
   const pause = `${name} is paused, because its record is outdated: ${formatList(changes)}. Check its current file with belay plan, and apply it`;
   return {
