@@ -122,7 +122,11 @@ test.runIf(MONGODB >= '8')('background compaction rejects the copy', async () =>
   await spare.deleteMany({ n: { $lt: 1300 } });
   await sleep(2500).then(() => db.scatter());
   await expectRejected(0, async () => {
-    await db.command(0, { autoCompact: true, freeSpaceTargetMB: 1 }).then(() => sleep(8000));
+    // mongod refuses the command in the pause, but a compaction that began earlier continues.
+    await db.command(0, { setParameter: 1, syncdelay: SYNCDELAY });
+    await db.command(0, { autoCompact: true, freeSpaceTargetMB: 1 });
+    await db.command(0, { setParameter: 1, syncdelay: 0 });
+    await expect.poll(() => syncdelayOf(0), PATIENT).toBe(SYNCDELAY);
     await db.command(0, { autoCompact: false });
   });
   await spare.drop();

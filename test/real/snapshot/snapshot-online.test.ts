@@ -9,7 +9,14 @@ import { Database } from '../../support/database.ts';
 import { killChild, killHost, startHost } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, restore } from '../../support/restores.ts';
-import { CLONE_PASS, ENCRYPTION, lockedMembers, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
+import {
+  CLONE_PASS,
+  ENCRYPTION,
+  lockedMembers,
+  resticProcesses,
+  SNAPSHOT,
+  suspendRestic,
+} from '../../support/snapshots.ts';
 import { commandOf, kill, type Stack } from '../../support/stack.ts';
 
 const ONLINE = { snapshotMethod: 'Online', copies: [{ storage: 'offsite' }] };
@@ -28,6 +35,8 @@ const untilResumed = () => stack.until(async () => (await syncdelay()) === 45, '
 
 /** Returns restic's process, which hangs as it does on a hanging storage. */
 async function pauseFor(name: string): Promise<number> {
+  // A suspended restic does not end with its agent.
+  for (const pid of resticProcesses(stack, CLONE_PASS)) kill(pid);
   await backups.request(name, SNAPSHOT);
   const restic = await suspendRestic(stack, CLONE_PASS);
   source = await db.member({
