@@ -50,15 +50,15 @@ export class FsyncLock extends PendingUndo {
     await this.#client.connect();
   }
 
-  async acquire(isPrimary: boolean, isBrief: boolean): Promise<void> {
+  async acquire(isPrimary: boolean, isBrief: boolean, signal: AbortSignal): Promise<void> {
     this.#held = true;
-    if (isPrimary && this.#options.config()?.role !== 'replicaSet') await this.#lockBetweenTransactions();
-    else if (isPrimary && isBrief) await this.#lockAfterTransactions();
+    if (isPrimary && this.#options.config()?.role !== 'replicaSet')
+      await this.#lockBetweenTransactions(signal);
+    else if (isPrimary && isBrief) await this.#lockAfterTransactions(signal);
     else await this.#lock({});
   }
 
   async #lock(options: Document): Promise<void> {
-    if (this.isClosed) throw new Error('the agent is stopping');
     this.requestedAt = performance.now();
     try {
       await whileWriting(this.#options.pid(), 'fsyncLock', LOCK_TIMEOUT, () => this.#client.lock(options));
@@ -74,23 +74,25 @@ export class FsyncLock extends PendingUndo {
    * decides them. So each attempt is short. mongod honours the timeout only with `forBackup`, as mongos sends it, and then
    * also refuses the lock during a DDL command.
    */
-  #lockBetweenTransactions(): Promise<void> {
+  #lockBetweenTransactions(signal: AbortSignal): Promise<void> {
     const waitOf = (attempt: number): Millis => Math.min(attempt * FIRST_WAIT, LONGEST_WAIT);
     let attempts = 0;
-    return retry({ limit: LOCK_TIMEOUT, pause: waitOf, isTemporary }, () =>
+    return retry({ limit: LOCK_TIMEOUT, pause: waitOf, isTemporary, signal }, () =>
       this.#lock({ forBackup: true, fsyncLockAcquisitionTimeoutMillis: waitOf(++attempts) }),
     );
   }
 
   /** All writes queue behind a lock that waits for an open transaction. If no short attempt succeeds, the lock does wait. */
-  #lockAfterTransactions(): Promise<void> {
+  #lockAfterTransactions(signal: AbortSignal): Promise<void> {
     let attempts = 0;
-    return retry({ limit: TRANSACTION_PATIENCE, pause: TRANSACTION_PAUSE, isTemporary }, () =>
+    return retry({ limit: TRANSACTION_PATIENCE, pause: TRANSACTION_PAUSE, isTemporary, signal }, () =>
       this.#lock({
         forBackup: true,
         fsyncLockAcquisitionTimeoutMillis: Math.ceil(++attempts / 8) * FIRST_WAIT,
       }),
-    ).catch((error: unknown) => (codeOf(error) === null ? Promise.reject(error) : this.#lock({})));
+    ).catch((error: unknown) =>
+      signal.aborted || codeOf(error) === null ? Promise.reject(error) : this.#lock({}),
+    );
   }
 
   async #unlock(): Promise<void> {

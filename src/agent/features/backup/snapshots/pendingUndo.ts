@@ -21,7 +21,7 @@ interface Options {
 export class PendingUndo {
   readonly #options: Options;
   #releasing: Promise<void> | null = null;
-  protected isClosed = false;
+  #isClosed = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -34,7 +34,7 @@ export class PendingUndo {
 
   /** Comes before the change. */
   record(text: string): void {
-    if (this.pending || this.isClosed) throw new Error(`the agent has yet to ${this.#options.action}`);
+    if (this.pending || this.#isClosed) throw new Error(`the agent has yet to ${this.#options.action}`);
     atomicWrite(this.#options.path, text);
   }
 
@@ -49,7 +49,7 @@ export class PendingUndo {
 
   /** Makes one more attempt. The next agent does the rest. */
   close(): Promise<void> {
-    this.isClosed = true;
+    this.#isClosed = true;
     return this.release();
   }
 
@@ -63,7 +63,7 @@ export class PendingUndo {
       } catch (error) {
         if (failures === 0) log.warn(`cannot ${action} yet`, { error: asBelayError(error).message });
       }
-      if (this.isClosed) return;
+      if (this.#isClosed) return;
       await sleep(RETRY, undefined, { ref: false });
     }
   }

@@ -59,8 +59,7 @@ export async function underLock<T>(
       timer = setTimeout(() => ended.abort(overdue), WORK_SHARE * bound.limit);
       bound.guard.order({ kind: 'unlock', within: bound.limit });
     }
-    await member.lock.acquire(isPrimary, bound !== undefined);
-    signal.throwIfAborted();
+    await member.lock.acquire(isPrimary, bound !== undefined, signal).finally(() => signal.throwIfAborted());
     // The work may take a while to stop, and the member must not wait for that.
     signal.addEventListener('abort', () => void member.lock.release());
     const [lastWrite, versions] = await Promise.all([server.lastWrite(), server.versions()]);
