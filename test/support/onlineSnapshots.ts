@@ -113,12 +113,18 @@ export class OnlineSet {
     return `${this.set.member(index).directory}/data`;
   }
 
-  /** The number of checkpoints that each file has had. Needs `fsyncLock`. */
-  checkpointCounts(index: number): ReadonlyMap<string, number> {
+  /** Takes a checkpoint. Returns its generation, and the number of checkpoints that each file has had. */
+  async checkpoints(index: number) {
+    await this.command(index, { fsync: 1, lock: true });
     const text = readFileSync(`${this.dataPath(index)}/WiredTiger.backup`, 'utf8');
-    return new Map(
-      [...text.matchAll(/^file:(.*)\n.*order=(\d+)/gm)].map(([, file, order]) => [file!, Number(order)]),
-    );
+    await this.command(index, { fsyncUnlock: 1 });
+    const { checkpoint, transaction } = (await this.command(index, { serverStatus: 1 }))['wiredTiger'];
+    return {
+      generation: checkpoint?.generation ?? transaction['transaction checkpoint generation'],
+      files: new Map(
+        [...text.matchAll(/^file:(.*)\n.*order=(\d+)/gm)].map(([, file, order]) => [file!, Number(order)]),
+      ),
+    };
   }
 
   async take(index: number, hooks: Hooks = {}, fields: object = {}): Promise<Taken> {

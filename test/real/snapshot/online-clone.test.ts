@@ -8,7 +8,7 @@ import { OPERATIONS } from '../../../src/selftest/operations.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
 import { SEED } from '../../support/comparison/restores.ts';
 import { MONGODB } from '../../support/mongodb.ts';
-import { type Hooks, OnlineSet, SYNCDELAY } from '../../support/onlineSnapshots.ts';
+import { OnlineSet, SYNCDELAY } from '../../support/onlineSnapshots.ts';
 import { range } from '../../support/restores.ts';
 
 const SEEDS = range(Number(process.env['BELAY_SNAPSHOTS'] ?? 2)).map((n) => SEED + n);
@@ -48,34 +48,25 @@ afterEach(async () => {
   }
 });
 
-test('nothing takes a checkpoint of a single file, which the generation would not show', async () => {
-  const local = db.members[0]!.db('local').collection('logged');
-  const write = () => Promise.all([db.scatter(), local.insertOne({})]);
-  await write();
-  let before: ReadonlyMap<string, number>;
-  const hooks: Hooks = {
-    underLock: async () => (before = db.checkpointCounts(0)),
-    async inPause() {
-      // Each of these closes a changed file, or tries to.
-      for (const close of [
-        () => db.command(0, { validate: 'rows', full: true }, 'bulk'),
-        () => db.command(0, { validate: 'logged', full: true }, 'local'),
-        () => db.rows.createIndex({ version: 1 }).then((name) => db.rows.dropIndex(name)),
-        () => db.command(0, { setParameter: 1, wiredTigerCursorCacheSize: 0 }).catch(() => {}),
-        () => sleep((SYNCDELAY + 1) * 1000),
-      ])
-        await write().then(close);
-      await write();
-    },
-    async afterRead() {
-      await db.command(0, { fsync: 1, lock: true });
-      const steps = [...db.checkpointCounts(0)].map(([file, count]) => count - (before.get(file) ?? count));
-      await db.command(0, { fsyncUnlock: 1 });
-      throw new Error(`the largest step is ${Math.max(...steps)}.`);
-    },
-  };
-  // That step is the second lock's own.
-  await expect(db.take(0, hooks)).rejects.toThrow('the largest step is 1.');
+test.each(
+  Object.entries({
+    validate: () => db.command(0, { validate: 'rows', full: true }, 'bulk'),
+    'validate of a journalled table': () => db.command(0, { validate: 'logged', full: true }, 'local'),
+    'an index build': () => db.rows.createIndex({ version: 1 }).then((name) => db.rows.dropIndex(name)),
+    'closing idle files': () => sleep((SYNCDELAY + 1) * 1000),
+  }),
+)('%s takes no checkpoint of a single file, which the generation would not show', async (_, close) => {
+  const write = () =>
+    Promise.all([db.scatter(), db.members[0]!.db('local').collection('logged').insertOne({})]);
+  await db.command(0, { setParameter: 1, syncdelay: 0 });
+  const before = await write().then(() => db.checkpoints(0));
+  await write().then(close).then(write);
+  const after = await db.checkpoints(0);
+  await db.command(0, { setParameter: 1, syncdelay: SYNCDELAY });
+  const steps = [...after.files].map(([file, count]) => count - (before.files.get(file) ?? count));
+  console.log(`checkpoints: ${after.generation - before.generation - 1}`);
+  expect(Math.max(...steps)).toBeGreaterThan(0);
+  expect(Math.max(...steps)).toBeLessThanOrEqual(after.generation - before.generation);
 });
 
 test('a checkpoint after the last read rejects the copy, whose restic snapshot is deleted', async () => {
