@@ -77,14 +77,19 @@ describe.skipIf(ownCluster() === undefined)('snapshots in pods', () => {
     expect(await (await belay.connect(user)).db('shop').collection('items').countDocuments()).toBe(320_000);
   });
 
-  test('a Restore replaces a collection, and another one undoes that', async () => {
+  test('a Restore replaces a collection from an online snapshot, and another one undoes that', async () => {
     const mongodbResourceRef = { name: 'tenants' };
-    await belay.apply(mongodb('tenants', { members: 1, backup: { storage: 'main' } }));
+    await belay.apply(
+      mongodb('tenants', { members: 1, backup: { storage: 'main', snapshotMethod: 'Online' } }),
+    );
     await belay.phase('mdb/tenants', 'Running');
     const items = (await belay.connect(await belay.addUser('tenants'))).db('shop').collection('items');
     await items.insertOne({ text: 'right' });
     await belay.apply(resource('Backup', 'tenants', { mongodbResourceRef, type: 'snapshot' }));
     await belay.phase('backups.belay.dev/tenants', 'Succeeded');
+    expect((await belay.get('backups.belay.dev/tenants')).status).toMatchObject({
+      snapshot: { method: 'online' },
+    });
     await items.updateMany({}, { $set: { text: 'wrong' } });
     const restores = [
       ['rewind', { backup: 'tenants', namespaces: ['shop.*'], replace: true }, 'right'],

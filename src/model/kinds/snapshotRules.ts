@@ -1,7 +1,8 @@
 /** What a snapshot requires of its database and its storage. */
 import { type Millis, SECOND } from '../../base/units.ts';
+import { flattenConfig } from '../mongodb/managedKeys.ts';
 import { seriesOf } from '../mongodb/series.ts';
-import { valueAt } from '../schema/paths.ts';
+import type { Loose } from '../schema/paths.ts';
 import { parseDuration } from '../schema/quantity.ts';
 
 const DEFAULT_WRITE_STALL: Millis = 10 * SECOND;
@@ -40,12 +41,14 @@ export function partialSnapshotProblem(
 }
 
 /** An online snapshot relies on WiredTiger taking no checkpoint of a single file. Each of these series is tested. */
-const ONLINE_SERIES: readonly string[] = ['6.0', '7.0', '8.0', '8.3'];
+const ONLINE_SERIES: readonly string[] = ['7.0', '8.0', '8.3'];
 
 /** Why a mongod with this configuration cannot have online snapshots; null if it can. */
-export function onlineSnapshotProblem(version: string, config?: unknown): string | null {
-  if (String(valueAt(config, ['security', 'enableEncryption'])) === 'true')
+export function onlineSnapshotProblem(version: string, config: Loose = {}): string | null {
+  if (String(new Map(flattenConfig(config)).get('security.enableEncryption')) === 'true')
     return 'online snapshots are not tested with encryption at rest';
+  if (seriesOf(version) === '6.0')
+    return 'online snapshots need MongoDB 7.0, because 6.0 cannot pause its checkpoints';
   const isTested = ONLINE_SERIES.includes(seriesOf(version) ?? '');
   return isTested ? null : `online snapshots are not tested with MongoDB ${version}`;
 }

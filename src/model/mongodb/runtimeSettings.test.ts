@@ -41,3 +41,9 @@ test('a removed option gets its default, unless another option now sets the same
     { kind: 'verbosity', name: '', value: 3 },
   ]);
 });
+
+test('a new interval of checkpoints needs a restart only on MongoDB 6.0', () => {
+  const restarts = (version: string) =>
+    settingsChange({}, { 'storage.syncPeriodSecs': 5 }, version).restart.length;
+  expect(['6.0.16', '7.0.34'].map(restarts)).toEqual([1, 0]);
+});

@@ -133,6 +133,8 @@ function settingsOf(option: string, value: unknown, version: string): readonly S
   const setting = OPTIONS.get(option) ?? (name === undefined ? null : parameter(name));
   if (setting === null || (setting.kind === 'parameter' && !isRuntimeParameter(setting.name, version)))
     return null;
+  // MongoDB 6.0 accepts a new value, but keeps the interval with which it started.
+  if (option === 'storage.syncPeriodSecs' && compareSeries(version, '7.0') < 0) return null;
   return [{ ...setting, option, value }];
 }
 

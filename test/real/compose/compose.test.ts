@@ -83,6 +83,9 @@ describe.skipIf(noEngine)('the Compose example', () => {
   test('gets a dropped collection back', async () => {
     const before = await example.idsIn('orders');
     await runSection('Get a collection back');
+    expect(await example.run('docker compose exec -T mongo belay get backups -o json')).toMatch(
+      /"method": ?"online"/,
+    );
     expect(await example.idsIn('orders_before')).toEqual(expect.arrayContaining([...before]));
     await example.forget();
     await expectWorkingAgain();

@@ -21,7 +21,7 @@ test('the command of the production checklist passes without PBM, and leaves not
   const file = path.join(stack.dir, 'selftest.json');
   const own: Record<string, string> = { 'orders-backups': 'disk', '8.0': MONGODB, 'selftest.json': file };
   const args = text.split(' ').map((word) => own[word] ?? word);
-  const { code, out } = await finish(start(stack, args.slice(1)));
+  const { code, out } = await finish(start(stack, [...args.slice(1), '--online-snapshots']));
   expect
     .soft(resultsOf(out), out)
     .toEqual({ ...PASSED, 'backup-logical': 'skipped', 'restore-logical': 'skipped' });

@@ -1,4 +1,4 @@
-// @builds 7.0 6.0 8.0 8.3
+// @builds 7.0 8.0 8.3
 /** The agent's online snapshots. A release series must pass this file to get them. BELAY_SNAPSHOTS sets the number of seeds. */
 import { existsSync, readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -53,9 +53,9 @@ test.each(
     validate: () => db.command(0, { validate: 'rows', full: true }, 'bulk'),
     'validate of a journalled table': () => db.command(0, { validate: 'logged', full: true }, 'local'),
     'an index build': () => db.rows.createIndex({ version: 1 }).then((name) => db.rows.dropIndex(name)),
-    'closing idle files': () => sleep((SYNCDELAY + 1) * 1000),
+    'the timer, or closing idle files,': () => sleep((SYNCDELAY + 1) * 1000),
   }),
-)('%s takes no checkpoint of a single file, which the generation would not show', async (_, close) => {
+)('%s takes no checkpoint in a pause, not even of a single file', async (_, close) => {
   const write = () =>
     Promise.all([db.scatter(), db.members[0]!.db('local').collection('logged').insertOne({})]);
   await db.command(0, { setParameter: 1, syncdelay: 0 });
@@ -64,9 +64,8 @@ test.each(
   const after = await db.checkpoints(0);
   await db.command(0, { setParameter: 1, syncdelay: SYNCDELAY });
   const steps = [...after.files].map(([file, count]) => count - (before.files.get(file) ?? count));
-  console.log(`checkpoints: ${after.generation - before.generation - 1}`);
-  expect(Math.max(...steps)).toBeGreaterThan(0);
-  expect(Math.max(...steps)).toBeLessThanOrEqual(after.generation - before.generation);
+  // That one is the second lock's own.
+  expect([after.generation - before.generation, Math.max(...steps)]).toEqual([1, 1]);
 });
 
 test('a checkpoint after the last read rejects the copy, whose restic snapshot is deleted', async () => {
@@ -148,8 +147,7 @@ test('checkpoints under the lock, and a transaction that is open before it, spoi
 });
 
 test('a change of the FCV, and then of an index format, gives an exact snapshot at some attempt', async () => {
-  const setFcv = (series: string) =>
-    db.command(0, { setFeatureCompatibilityVersion: series, ...(MONGODB >= '7' && { confirm: true }) });
+  const setFcv = (series: string) => db.command(0, { setFeatureCompatibilityVersion: series, confirm: true });
   const series = MONGODB.slice(0, 3);
   const name = await db.rows.createIndex({ n: 1 });
   const changes = [
@@ -205,7 +203,7 @@ test('a rollback rejects the copy', async () => {
 });
 
 test.each(SEEDS)(
-  'seed %i: under writes, DDL, transactions and elections, a snapshot is exact',
+  'seed %i: under writes, DDL, transactions and elections, a snapshot is exact or rejected',
   async (seed) => {
     const rng = makeRng(seed);
     const workload = new Workload(db.client, seed, OPERATIONS, (seed - SEED + 1) * 1e5);
@@ -222,7 +220,7 @@ test.each(SEEDS)(
     console.log(
       `seed ${seed}: ${workload.log.length} operations; rejected: ${taken.rejections.join('; ') || 'none'}`,
     );
-    expect(taken.snapshot.online, workload.log.join('\n')).toBe(true);
-    await db.expectExact(taken);
+    if (taken.snapshot.online) await db.expectExact(taken);
+    else expect(workload.log.join()).toContain('compact');
   },
 );

@@ -1,6 +1,7 @@
 /** The YAML that `belay init` writes. */
 import { randomBytes } from 'node:crypto';
 import { stringify } from 'yaml';
+import { onlineSnapshotProblem } from '../../../model/kinds/snapshotRules.ts';
 
 export interface Target {
   readonly name: string;
@@ -65,7 +66,7 @@ const SPREAD = `  placement:
 `;
 
 const ONE_MEMBER = `  maintenance:
-    # No other member can take over: a restart stops the database, and each snapshot briefly stalls writes.
+    # No other member can take over: a restart stops the database, and each snapshot stalls writes.
     interruption: Allowed
 `;
 
@@ -114,7 +115,7 @@ spec:
   backup:
     storage: ${scalar(settings.storage)}
     recoveryWindow: ${scalar(settings.recoveryWindow)}  # any moment of this period can be restored
-${settings.members < 3 ? ONLINE : ''}${copyFields(settings)}    proof:
+${settings.members < 3 && onlineSnapshotProblem(settings.version) === null ? ONLINE : ''}${copyFields(settings)}    proof:
       readBackPeriod: 7d  # every stored byte is downloaded and checked once in this period
     drill:
       cron: "0 4 * * sun"  # a weekly test restore, in UTC

@@ -3,7 +3,7 @@
 import { formatDuration } from '../../../base/units.ts';
 import type { MongoDBSpec, Warning } from '../../../model/index.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
-import { writeStallLimit } from '../../../model/kinds/snapshotRules.ts';
+import { onlineSnapshotProblem, writeStallLimit } from '../../../model/kinds/snapshotRules.ts';
 import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/specRevision.ts';
 import { stable } from '../core/configInputs.ts';
 
@@ -79,7 +79,13 @@ function classWarning(
 
 export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
   const { tls, authentication } = spec.security;
+  const notOnline = onlineSnapshotProblem(spec.version, spec.additionalMongodConfig);
   return [
+    ...when(
+      spec.backup?.snapshotMethod === 'Online' && notOnline !== null,
+      'spec.backup.snapshotMethod',
+      `has no effect: ${notOnline}`,
+    ),
     ...when(
       usesHostDisk(spec) && !spec.persistent,
       'spec.persistent',
