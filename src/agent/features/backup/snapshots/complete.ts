@@ -31,7 +31,8 @@ import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSet
 import type { Cluster } from '../cluster.ts';
 import type { JobResult } from '../queue/queue.ts';
 import { type SnapshotContext, unlessCancelled } from './context.ts';
-import { FIRST_PASS, withStorageError } from './take.ts';
+import { withStorageError } from './passes.ts';
+import { FIRST_PASS } from './take.ts';
 
 const POLL: Millis = 250;
 /** Outlasts an election. */

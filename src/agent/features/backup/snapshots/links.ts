@@ -1,4 +1,4 @@
-/** Hard links to the files of a checkpoint. The tables are linked outside the lock, whose length so does not grow with their number. */
+/** Hard links to the files of a checkpoint. The tables are linked outside the lock, so linking many of them does not prolong it. */
 import { createReadStream } from 'node:fs';
 import { link, mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';

@@ -5,13 +5,7 @@
 
 import { realpath } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  REPOSITORY,
-  type Restic,
-  type ResticMessage,
-  type ResticRun,
-  runRestic,
-} from '../../../../backup/snapshots/cli.ts';
+import { REPOSITORY, type Restic, runRestic } from '../../../../backup/snapshots/cli.ts';
 import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../../backup/snapshots/metadata.ts';
 import { WRONG_PASSWORD } from '../../../../backup/snapshots/method.ts';
 import {
@@ -24,15 +18,7 @@ import { archivedText, sampleArchived } from '../../../../backup/storage/coldSto
 import { listFiles, type StorageFiles } from '../../../../backup/storage/files.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
 import { asBelayError } from '../../../../base/error.ts';
-import {
-  type Bytes,
-  formatBytes,
-  formatDuration,
-  GIB,
-  MINUTE,
-  type Millis,
-  SECOND,
-} from '../../../../base/units.ts';
+import { type Bytes, formatDuration, GIB, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import {
@@ -58,6 +44,7 @@ import { type SnapshotContext, type SnapshotMember, unlessCancelled } from './co
 import { exclusionOptions, markChanged } from './files.ts';
 import { startGuard } from './guard.ts';
 import { needOf, primaryIn } from './lockWatch.ts';
+import { type Pass, Passes } from './passes.ts';
 import { type Position, SnapshotServer, whileWriting } from './server.ts';
 import { type Locked, type LockOptions, underLock, unlock } from './underLock.ts';
 
@@ -65,7 +52,7 @@ const POLL: Millis = 100;
 const RETRY: Millis = 500;
 /** Rollouts and repairs wait for a running backup, so it must not wait long for its maintenance lock. */
 const PERMISSION_LIMIT: Millis = 3 * MINUTE;
-/** This limit and the next three are times without progress. */
+/** This limit and the next four are times without progress. */
 const REPLICATION_LIMIT: Millis = 5 * MINUTE;
 const FLUSH_LIMIT: Millis = 10 * MINUTE;
 /** restic retries a failed upload for 15 minutes, which is too long for a locked member. */
@@ -74,6 +61,7 @@ const STALL_LIMIT: Millis = 2 * MINUTE;
 const UNLOCKED_STALL_LIMIT: Millis = 45 * MINUTE;
 /** While checkpoints are paused. */
 const PAUSED_STALL_LIMIT: Millis = 5 * MINUTE;
+
 const CLONE_ATTEMPTS = 3;
 /** A first upload of more data runs before the checkpoints are paused. */
 const LARGE_UPLOAD: Bytes = GIB;
@@ -82,28 +70,12 @@ const CLEANUP_LIMIT: Millis = 20 * SECOND;
 /** The coarsest modification time of a file system. */
 const TIME_RESOLUTION: Millis = SECOND;
 
-/** A storage that has failed for this long makes the database's backups not ready. */
-const ERROR_PATIENCE: Millis = 15 * SECOND;
-/** Above the time that restic gets to stop. */
-const ABORT_GRACE: Millis = 12 * SECOND;
 const QUICK_FLUSH: Millis = 20;
 const QUICK_CATCH_UP: Millis = 5 * SECOND;
 /** A round that took more than this share of the previous one is the last. */
 const ROUND_GAIN = 0.8;
 
 export const FIRST_PASS = 'first-pass';
-
-export const withStorageError = (activity: string, error: string | null): string =>
-  error === null ? activity : `${activity}; retrying after a storage error: ${error}`;
-
-interface Pass {
-  readonly id: string;
-  readonly restoredBytes: Bytes;
-  readonly files: number;
-}
-
-/** Runs restic with these arguments and the files to store. */
-type Backup = (args: readonly string[], run: ResticRun) => Promise<unknown>;
 
 type Copy = Pass & Locked & MethodFields & { readonly settings: DatabaseSettings | undefined };
 
@@ -136,13 +108,8 @@ class Snapshot {
   readonly #job: SnapshotJob;
   readonly #signal: AbortSignal;
   readonly #server = new SnapshotServer(() => this.#config);
-  #progress: SnapshotProgress = { stage: 'copying', doneBytes: 0, totalBytes: 0 };
-  #activity = '';
-  /** Set while restic retries a request. */
-  #failing: { readonly error: string; readonly since: Millis } | null = null;
+  readonly #passes: Passes;
   #hasFirstPass = false;
-  /** By all passes. */
-  #addedBytes: Bytes = 0;
   /** The restic snapshots to forget in the end. */
   #leftovers: { readonly restic: Restic; readonly tags: readonly string[] } | null = null;
 
@@ -151,12 +118,13 @@ class Snapshot {
     this.#member = context.member;
     this.#job = job;
     this.#signal = signal;
+    this.#passes = new Passes(context, () => [`--tag=${job.name}`, `--host=${this.#config.member}`]);
   }
 
   async take(): Promise<SnapshotMetadata> {
     const { name, repository, source } = this.#job;
     const { request, sentAfter } = this.#context.entry();
-    this.#report('looking for restic, and installing it if necessary');
+    this.#passes.report('looking for restic, and installing it if necessary');
     const build = await this.#member.restic();
     const restic = { ...repository, build, workDirectory: this.#member.workDirectory };
     if (sentAfter !== undefined) return this.#recover(restic);
@@ -164,7 +132,7 @@ class Snapshot {
     const path = await realpath(this.#member.dataPath());
     if (await this.#server.isLocked()) throw new Error('the member is already under fsyncLock');
     await this.#endSampling();
-    this.#report('writing the cache to the data files');
+    this.#passes.report('writing the cache to the data files');
     await this.#flush();
     // The files that the flush wrote must look older than the first pass.
     await Promise.all([this.#prepare(restic), sleep(TIME_RESOLUTION + POLL)]);
@@ -172,7 +140,7 @@ class Snapshot {
     const { lastWrite, settings, files: _, ...copy } = await this.#copy(restic, path);
     const metadata: SnapshotMetadata = {
       ...copy,
-      addedBytes: this.#addedBytes,
+      addedBytes: this.#passes.addedBytes,
       name,
       path,
       lastWrite: { seconds: lastWrite.ts.t, increment: lastWrite.ts.i, term: lastWrite.t },
@@ -228,9 +196,9 @@ class Snapshot {
 
   async #prepare(restic: Restic): Promise<void> {
     if (this.#job.part === 'later') return;
-    this.#report('checking the repository');
+    this.#passes.report('checking the repository');
     if (this.#job.readData) await this.#refuseArchived();
-    await prepareRepository(restic, this.#job, this.#waitingRun);
+    await prepareRepository(restic, this.#job, this.#passes.reporting(this.#signal));
   }
 
   /** The new snapshot would depend on the archived files, or a repair would drop them from the index. */
@@ -306,10 +274,9 @@ class Snapshot {
       clone.method === 'online'
         ? ['copying the files while checkpoints are paused', PAUSED_STALL_LIMIT]
         : ['copying the clone', UNLOCKED_STALL_LIMIT];
-    const pass = await this.#pass(activity, attempt.signal, limit, (args, run) =>
+    const pass = await this.#passes.run(activity, attempt.signal, limit, (args, run) =>
       // restic stores a relative path as it is given.
       runUnlocked(restic, [...args, '--force', `.${attempt.path}`], {
-        ...this.#waitingRun,
         ...run,
         cwd: clone.root,
       }),
@@ -325,8 +292,8 @@ class Snapshot {
   #firstPass(restic: Restic, path: string): Promise<Pass> {
     this.#hasFirstPass = true;
     const options = [path, ...exclusionOptions(path), '--force', `--tag=${FIRST_PASS}`];
-    return this.#pass('copying the files', this.#signal, UNLOCKED_STALL_LIMIT, (args, run) =>
-      runUnlocked(restic, [...args, ...options], { ...this.#waitingRun, ...run })
+    return this.#passes.run('copying the files', this.#signal, UNLOCKED_STALL_LIMIT, (args, run) =>
+      runUnlocked(restic, [...args, ...options], run)
         // mongod may delete files meanwhile.
         .catch((error: unknown) => hasFailed(error, 'incomplete') || Promise.reject(error)),
     );
@@ -342,7 +309,7 @@ class Snapshot {
     const [second, locked] = await this.#underLock(
       { signal: this.#signal, interrupts: this.#job.interrupts },
       (signal) =>
-        this.#pass('copying the changes under fsyncLock', signal, STALL_LIMIT, (args, run) => {
+        this.#passes.run('copying the changes under fsyncLock', signal, STALL_LIMIT, (args, run) => {
           // A stalled restic takes a while to stop.
           run.signal.addEventListener('abort', () => void this.#member.lock.release());
           return runRestic(restic, [...args, ...files, `--parent=${first.id}`], run);
@@ -360,13 +327,13 @@ class Snapshot {
   async #awaitPermission(method: NonNullable<SnapshotProgress['method']>): Promise<void> {
     await untilQuick(QUICK_CATCH_UP, () => this.#catchUp(PERMISSION_LIMIT));
     this.#context.save({ mayLock: false });
-    this.#report('waiting for a maintenance lock', { stage: 'awaitingLock', method });
+    this.#passes.report('waiting for a maintenance lock', { stage: 'awaitingLock', method });
     await this.#until(
       `no maintenance lock was granted within ${formatDuration(PERMISSION_LIMIT)}`,
       PERMISSION_LIMIT,
       async () => this.#context.entry().mayLock === true,
     );
-    this.#report('locking the member', { stage: 'locked', doneBytes: 0 });
+    this.#passes.report('locking the member', { stage: 'locked', doneBytes: 0 });
   }
 
   #flush(): Promise<unknown> {
@@ -377,7 +344,7 @@ class Snapshot {
 
   /** A full disk must not prevent a snapshot, which then has its settings but no record to compare a restore with. */
   async #recordSettings(path: string): Promise<DatabaseSettings | undefined> {
-    this.#report('reading the settings');
+    this.#passes.report('reading the settings');
     // The record must have the member's own interval of checkpoints.
     const [, online] = this.#member.clones;
     await bounded(systemClock, abortable(online.pause.release(), this.#signal), MINUTE);
@@ -397,7 +364,7 @@ class Snapshot {
   /** Waits for the writes that the primary has now. */
   async #catchUp(limit: Millis): Promise<void> {
     let target: Position['ts'] | undefined;
-    this.#report('waiting for the member to catch up');
+    this.#passes.report('waiting for the member to catch up');
     await this.#until('the member did not catch up with a primary', limit, async () => {
       const status = await this.#server.status();
       const primary = primaryIn(status);
@@ -405,7 +372,7 @@ class Snapshot {
       target ??= await this.#server.lastWriteOf(primary.name);
       const applied = status.optimes.appliedOpTime.ts;
       if (applied.greaterThanOrEqual(target)) return true;
-      this.#report(
+      this.#passes.report(
         `waiting for the member to catch up: ${formatDuration((target.t - applied.t) * SECOND)} of writes left`,
       );
       return applied;
@@ -419,13 +386,13 @@ class Snapshot {
   }
 
   #reportUnlocked(): void {
-    if (!this.#member.lock.pending) this.#report('the member is unlocked', { stage: 'confirming' });
+    if (!this.#member.lock.pending) this.#passes.report('the member is unlocked', { stage: 'confirming' });
   }
 
   /** An entry that is in the oplog after the commit point has passed it can never be rolled back. */
   async #confirm(lastWrite: Position, signal: AbortSignal): Promise<void> {
     let present = false;
-    this.#report('waiting until the last write is majority-committed');
+    this.#passes.report('waiting until the last write is majority-committed');
     await this.#until(
       'the last write was not majority-committed',
       REPLICATION_LIMIT,
@@ -438,47 +405,6 @@ class Snapshot {
       signal,
     );
     if (!present) throw new Error('the last write in the snapshot was rolled back');
-  }
-
-  async #pass(activity: string, signal: AbortSignal, stallLimit: Millis, backup: Backup): Promise<Pass> {
-    let summary: ResticMessage = {};
-    const onMessage = (message: ResticMessage, advance: () => void): void => {
-      if (message['message_type'] === 'summary') summary = message;
-      const doneBytes = Number(message['bytes_done'] ?? message['total_bytes_processed'] ?? 0);
-      const totalBytes = Math.max(doneBytes, Number(message['total_bytes'] ?? 0));
-      if (doneBytes === 0 || doneBytes === this.#progress.doneBytes) return;
-      advance();
-      this.#report(`${activity}: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}`, {
-        doneBytes,
-        totalBytes,
-      });
-    };
-    this.#report(activity);
-    const args = ['backup', `--tag=${this.#job.name}`, `--host=${this.#config.member}`];
-    await whileProgressing(
-      {
-        what: 'the upload to the storage',
-        limit: stallLimit,
-        cause: () => this.#failing?.error ?? null,
-        signal,
-        grace: ABORT_GRACE,
-      },
-      ({ signal, advance }) =>
-        backup(args, { signal, onMessage: (message) => onMessage(message, advance), onRetry: this.#onRetry }),
-    );
-    const { snapshot_id: id, data_added_packed: added, total_bytes_processed: restored } = summary;
-    if (typeof id !== 'string') throw new Error('restic did not report a snapshot');
-    this.#addedBytes += Number(added);
-    return { id, restoredBytes: Number(restored), files: Number(summary['total_files_processed']) };
-  }
-
-  readonly #onRetry = (error: string | null): void => {
-    this.#failing = error === null ? null : { error, since: this.#failing?.since ?? performance.now() };
-    this.#report(this.#activity);
-  };
-
-  get #waitingRun(): ResticRun & { readonly onWait: (message: string) => void } {
-    return { signal: this.#signal, onRetry: this.#onRetry, onWait: (message) => this.#report(message) };
   }
 
   /** An error counts as not yet, and so does a position. `limit` counts from the last change of that position. */
@@ -507,15 +433,5 @@ class Snapshot {
     return withStorage(this.#job.repository.storage, this.#context.signal, (files) =>
       bounded(systemClock, work(files), STORAGE_LIMIT),
     );
-  }
-
-  #report(message: string, change: Partial<SnapshotProgress> = {}): void {
-    this.#progress = { ...this.#progress, ...change };
-    this.#activity = message;
-    const failing = this.#failing;
-    this.#context.progress(withStorageError(message, failing?.error ?? null), {
-      ...this.#progress,
-      ...(failing && performance.now() - failing.since >= ERROR_PATIENCE && { storageError: failing.error }),
-    });
   }
 }
