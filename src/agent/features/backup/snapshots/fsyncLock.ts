@@ -14,6 +14,9 @@ const LOCK_TIMEOUT: Millis = 2 * MINUTE;
 /** IllegalOperation, LockTimeout, MaxTimeMSExpired, ExceededTimeLimit. */
 const TRY_LATER = [20, 24, 50, 262];
 const FIRST_WAIT: Millis = 250;
+const BRIEF_WAIT: Millis = 25;
+/** One attempt in this many waits longer, for work that ends by itself. */
+const BRIEF_ATTEMPTS = 60;
 const LONGEST_WAIT: Millis = 5 * SECOND;
 /** Above MongoDB's default lifetime of a transaction. */
 const TRANSACTION_PATIENCE: Millis = 70 * SECOND;
@@ -71,14 +74,17 @@ export class FsyncLock extends PendingUndo {
 
   /**
    * On a primary, the lock waits for prepared transactions, and meanwhile blocks the write with which their coordinator
-   * decides them. So each attempt is short. mongod honours the timeout only with `forBackup`, as mongos sends it, and then
-   * also refuses the lock during a DDL command.
+   * decides them. So many brief attempts look for a moment between two transactions. mongod honours the timeout only with
+   * `forBackup`, as mongos sends it, and then also refuses the lock during a DDL command.
    */
   #lockBetweenTransactions(signal: AbortSignal): Promise<void> {
-    const waitOf = (attempt: number): Millis => Math.min(attempt * FIRST_WAIT, LONGEST_WAIT);
+    const waitOf = (attempt: number): Millis =>
+      attempt % BRIEF_ATTEMPTS === 0
+        ? Math.min((1 + attempt / BRIEF_ATTEMPTS) * FIRST_WAIT, LONGEST_WAIT)
+        : BRIEF_WAIT;
     let attempts = 0;
-    return retry({ limit: LOCK_TIMEOUT, pause: waitOf, isTemporary, signal }, () =>
-      this.#lock({ forBackup: true, fsyncLockAcquisitionTimeoutMillis: waitOf(++attempts) }),
+    return retry({ limit: LOCK_TIMEOUT, pause: BRIEF_WAIT, isTemporary, signal }, () =>
+      this.#lock({ forBackup: true, fsyncLockAcquisitionTimeoutMillis: waitOf(attempts++) }),
     );
   }
 
