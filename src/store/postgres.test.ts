@@ -63,8 +63,9 @@ describe.skipIf(skip !== undefined)(title, () => {
     await admin(`select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'belay'`);
     expect((await Promise.all([1, 2, 3].map(() => store.get(key('a'))))).filter(Boolean)).toHaveLength(3);
     await store.create({ ...key('b'), spec: {} });
-    clock.advance(5_000);
-    expect((await next).value.object.metadata.name).toBe('b');
+    // The watch may set its timer only after the clock's first step.
+    const ticking = setInterval(() => clock.advance(5_000), 100);
+    expect((await next.finally(() => clearInterval(ticking))).value.object.metadata.name).toBe('b');
     stop.abort();
     await store.close();
   });
