@@ -25,9 +25,12 @@ export function storedOn(stack: Stack, host: string, kind: 'services' | 'volumes
 }
 
 /** Sends SIGKILL and waits for the exit. */
-export async function killChild(child: ChildProcess | undefined): Promise<void> {
+export async function killChild(
+  child: ChildProcess | undefined,
+  signal: NodeJS.Signals = 'SIGKILL',
+): Promise<void> {
   if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-  child.kill('SIGKILL');
+  child.kill(signal);
   await once(child, 'exit');
 }
 

@@ -77,8 +77,8 @@ export class Site {
     await this.inTurn(() => this.stack.startAgent(HOST, { binDir: this.controls.builds, prefix }));
   }
 
-  killAgent(): Promise<void> {
-    return killChild(this.stack.agents.get(HOST));
+  killAgent(signal?: NodeJS.Signals): Promise<void> {
+    return killChild(this.stack.agents.get(HOST), signal);
   }
 
   /** The agent does not run during `work`, so it ends nothing that it has begun. */
