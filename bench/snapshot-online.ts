@@ -50,10 +50,13 @@ class Trial {
 
   /** Also uploads the documents, so that the next snapshot is a routine one. */
   async fillTo(documents: number): Promise<void> {
-    while (this.#count < documents)
+    while (this.#count < documents) {
       await this.#orders.insertMany(
         Array.from({ length: BATCH }, () => ({ _id: this.#count++, payload: randomBytes(DOCUMENT_BYTES) })),
       );
+      // The oplog is truncated only up to the last checkpoint, and would otherwise double the size of the files.
+      if (this.#count % (64 * BATCH) === 0) await this.#database.command({ fsync: 1 });
+    }
     await this.snapshots('Online', 1);
   }
 
@@ -125,6 +128,7 @@ class Trial {
     await this.#backups.cancel('paused');
     kill(restic, 'SIGCONT');
     await this.#backups.finished('paused');
+    note(JSON.stringify({ before, after, usual, paused }));
     const updates = `${UPDATES_BEFORE_CRASH} updates in a pause`;
     return [
       compared(`files after ${updates}`, after / MIB, 'MiB', before / MIB),

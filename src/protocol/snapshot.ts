@@ -15,8 +15,8 @@ import { storage } from './storage.ts';
 /** The longest time for which a member stays under `fsyncLock` to clone its files. */
 export const SNAPSHOT_LOCK_LIMIT: Millis = 2 * HOUR;
 
-/** A clone of the data files is deleted when less is free. This is above the threshold of the disk space warning. */
-export const cloneReserve = (totalBytes: Bytes): Bytes => Math.max(GIB, totalBytes / 8);
+/** A clone of the data files is deleted when less is free. The cap spares a large volume the long lock of two passes. */
+export const cloneReserve = (totalBytes: Bytes): Bytes => Math.min(Math.max(GIB, totalBytes / 8), 10 * GIB);
 
 /** The share of the data that mongod must be able to overwrite while restic reads the clone. */
 const CLONE_GROWTH = 0.1;

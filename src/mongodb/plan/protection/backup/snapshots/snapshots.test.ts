@@ -224,6 +224,11 @@ describe('with a member down', () => {
     return started(f);
   }
 
+  test('a large volume needs no more free space for a clone than a small one', () => {
+    const f = degraded({ maxWriteStall: '3s' }, { totalBytes: 2000 * GIB });
+    expect(f.state.backup?.job?.task).toMatchObject({ snapshot: { stallLimit: 3000 } });
+  });
+
   test.each([
     [{ maxWriteStall: '3s' }, false, 3000, '3s'],
     [{ maxWriteStall: '3s' }, true, 3000, '3s'],
