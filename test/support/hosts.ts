@@ -25,12 +25,9 @@ export function storedOn(stack: Stack, host: string, kind: 'services' | 'volumes
 }
 
 /** Sends SIGKILL and waits for the exit. */
-export async function killChild(
-  child: ChildProcess | undefined,
-  signal: NodeJS.Signals = 'SIGKILL',
-): Promise<void> {
+export async function killChild(child: ChildProcess | undefined): Promise<void> {
   if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-  child.kill(signal);
+  child.kill('SIGKILL');
   await once(child, 'exit');
 }
 

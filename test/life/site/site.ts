@@ -1,5 +1,6 @@
 /** An installation as its administrator has it: a control plane, one host, four storages and the command line. */
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { MINUTE } from '../../../src/base/units.ts';
@@ -77,8 +78,13 @@ export class Site {
     await this.inTurn(() => this.stack.startAgent(HOST, { binDir: this.controls.builds, prefix }));
   }
 
-  killAgent(signal?: NodeJS.Signals): Promise<void> {
-    return killChild(this.stack.agents.get(HOST), signal);
+  killAgent(): Promise<void> {
+    return killChild(this.stack.agents.get(HOST));
+  }
+
+  async stopAgent(): Promise<void> {
+    const agent = this.stack.agents.get(HOST);
+    if (agent?.kill('SIGTERM')) await once(agent, 'exit');
   }
 
   /** The agent does not run during `work`, so it ends nothing that it has begun. */

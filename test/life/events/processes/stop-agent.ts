@@ -7,7 +7,7 @@ import type { Fault } from '../../event.ts';
 export default {
   allows: 'shared',
   async cause({ site, rng }) {
-    await site.killAgent('SIGTERM');
+    await site.stopAgent();
     await sleep(rng.below(10) * SECOND);
     await site.startAgent();
   },
