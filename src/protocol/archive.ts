@@ -16,6 +16,8 @@ export const archiveGoal = object({
   intervalMillis: number.min(100),
   /** No other member uploads, because Belay runs only this secondary. */
   soleUploader: z.literal(true).exactOptional(),
+  /** An archive without the current history begins with its first entry, which a continuation needs. */
+  continuesRestore: z.literal(true).exactOptional(),
 });
 export type ArchiveGoal = z.output<typeof archiveGoal>;
 

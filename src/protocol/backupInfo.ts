@@ -1,9 +1,10 @@
 /** What an agent reports about one backup of any type. Times are Unix milliseconds. */
 import { z } from 'zod';
+import { SECOND } from '../base/units.ts';
 import { backupOrigin } from './backupOrigin.ts';
 import { databaseSettings } from './recordedSettings.ts';
 import { flag, list, number, object, text } from './schema.ts';
-import { snapshotMetadata } from './snapshot.ts';
+import { type SnapshotMetadata, snapshotMetadata } from './snapshot.ts';
 
 export const BACKUP_STATES = ['running', 'succeeded', 'failed', 'cancelled'] as const;
 
@@ -40,3 +41,22 @@ export const topologyOf = ({ replicaSets }: Pick<BackupInfo, 'replicaSets'>): st
     .map(({ name }) => name)
     .sort()
     .join();
+
+/** A snapshot in the form in which all backups are listed. */
+export const snapshotBackup = ({ settings, ...snapshot }: SnapshotMetadata): BackupInfo => ({
+  name: snapshot.name,
+  type: 'snapshot',
+  state: 'succeeded',
+  sizeBytes: snapshot.addedBytes,
+  startedAt: snapshot.startedAt,
+  finishedAt: snapshot.finishedAt,
+  restoreTo: snapshot.cluster?.restoreTo ?? snapshot.lastWrite.seconds * SECOND,
+  mongodbVersion: snapshot.mongodbVersion,
+  fcv: snapshot.fcv,
+  replicaSets: snapshot.cluster?.parts.map(({ replicaSet, shardIndex }) => ({
+    name: replicaSet,
+    configServer: shardIndex === undefined,
+  })) ?? [{ name: snapshot.replicaSet, configServer: false }],
+  snapshot,
+  ...(settings && { settings }),
+});

@@ -8,6 +8,7 @@ import { TLS_MODES } from '../model/kinds/security.ts';
 import { CLUSTER_AUTH_MODES } from '../model/mongodb/clusterAuth.ts';
 import { backupCommands, backupDatabaseCommands } from './backups.ts';
 import { compactionCommands } from './compaction.ts';
+import { linkHistoryFields } from './continuation.ts';
 import { databaseSettingsCommands } from './databaseSettings.ts';
 import { dataCheckCommands } from './dataCheck.ts';
 import { dataDirectoryCommands, dataGoal } from './dataDirectory.ts';
@@ -180,6 +181,7 @@ const databaseCommands = {
     since: number,
   },
   resizeOplog: { as: login, sizeMB: number },
+  linkHistory: linkHistoryFields,
   /** Writes a no-op on this `host:port`, and reports its timestamp as `mark`. */
   markOplog: { primary: text },
   /** Succeeds once the member has applied the oplog up to the mark. */

@@ -5,6 +5,7 @@ import { list, number, type ObjectOf, object, record, text, unchecked } from './
 
 /** The position of an oplog entry: the two parts of its `ts`, and its `t`. */
 export const opTime = object({ seconds: z.uint32(), increment: z.uint32(), term: z.int() });
+export type OpTime = z.output<typeof opTime>;
 
 /** Oplog without a gap, by the seconds of its timestamps. A time is restorable if `start <= base.restoreTo < time <= end`. */
 export const oplogRange = object({

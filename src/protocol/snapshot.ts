@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { type Bytes, formatBytes, GIB, HOUR, type Millis } from '../base/units.ts';
 import { backupOrigin } from './backupOrigin.ts';
+import { continuation } from './continuation.ts';
 import { opTime } from './oplogRanges.ts';
 import { keyFiles } from './readBack.ts';
 import { databaseSettings } from './recordedSettings.ts';
@@ -134,8 +135,17 @@ export const snapshotMetadata = object({
   capturedAt: time.exactOptional(),
   /** Of a sharded cluster. The sizes above are then totals, the lock is the longest, and the rest is of the config servers. */
   cluster: clusterSnapshot.exactOptional(),
+  /** Present in a continuation, whose `lastWrite` is the first entry of its history. */
+  continues: continuation.exactOptional(),
 });
 export type SnapshotMetadata = z.output<typeof snapshotMetadata>;
+
+/** The files of one replica set; undefined if the snapshot has no such replica set. */
+export const partOfSet = (
+  metadata: SnapshotMetadata,
+  name: string,
+): SnapshotMetadata | SnapshotPart | undefined =>
+  (metadata.cluster?.parts ?? [metadata]).find(({ replicaSet }) => replicaSet === name);
 
 export type MethodFields = Pick<SnapshotMetadata, keyof typeof methodFields>;
 

@@ -20,6 +20,7 @@ import {
   unchecked,
   union,
 } from './schema.ts';
+import { snapshotMetadata } from './snapshot.ts';
 import { storage } from './storage.ts';
 
 /** The directory has snapshots, which an older agent would overlook. With the password, `list` also checks their data. */
@@ -43,6 +44,8 @@ export const storageCommand = union('kind', {
   },
   /** Reads the encrypted record of a database in its directory, or replaces it with `data`. Both are in base64. */
   record: { storage, data: text.exactOptional(), ...withoutSnapshots },
+  /** Writes the metadata of a continuation. */
+  continuation: { storage, metadata: snapshotMetadata, ...withoutSnapshots },
   /** Finds the directories of databases at or below the prefix. */
   list: {
     storage,

@@ -13,8 +13,6 @@ export interface Shape {
   readonly offsite?: 'copy' | 'main';
   /** A managed database gets the server options that its seed draws. */
   readonly drawnOptions?: true;
-  /** The database came back as a clone, so its storage has two histories of its name. */
-  readonly isClone?: true;
 }
 
 interface Common {

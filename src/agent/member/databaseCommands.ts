@@ -3,8 +3,9 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
-import { type CommandContext, tryLogin } from '../core/database/commandContext.ts';
-import { mayHaveHappened, refusal } from '../core/database/mongo.ts';
+import { admin, type CommandContext, tryLogin } from '../core/database/commandContext.ts';
+import { internalLogin, mayHaveHappened, refusal } from '../core/database/mongo.ts';
+import { linkHistory } from '../features/backup/archive/link.ts';
 import { runBackupDatabaseCommand } from '../features/backup/methods.ts';
 import { initiate } from '../features/commands/initiate.ts';
 import { reconfig, resizeOplog, rotateCertificates, setFcv, stepDown } from '../features/commands/members.ts';
@@ -99,6 +100,11 @@ function dispatch(context: Context, command: DatabaseCommand): Promise<CommandOu
       return rotateCertificates(context, command);
     case 'resizeOplog':
       return resizeOplog(context, command);
+    case 'linkHistory':
+      return linkHistory(
+        { ...context, client: admin(context, internalLogin(context.config)).client },
+        command,
+      );
     case 'markOplog':
       return markOplog(context, command.primary);
     case 'awaitMark':

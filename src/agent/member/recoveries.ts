@@ -35,6 +35,7 @@ import {
   restoreCollections,
 } from '../features/snapshotRestore/collections/job.ts';
 import { liveDatabase } from '../features/snapshotRestore/collections/live.ts';
+import { withResolvedSources } from '../features/snapshotRestore/continuation.ts';
 import { prepareDirectory } from '../features/snapshotRestore/dataDirectory.ts';
 import { proveSnapshot } from '../features/snapshotRestore/proof/job.ts';
 import { checkSource } from '../features/snapshotRestore/replay.ts';
@@ -269,7 +270,7 @@ export class Recoveries {
       const result = await untilStalled(
         context,
         () => entry.report,
-        (watched) => this.#perform(watched, entry, job),
+        async (watched) => this.#perform(watched, entry, await withResolvedSources(job, watched.signal)),
       );
       report = { ...entry.report, ...result, state: 'succeeded', doneBytes: 0, totalBytes: 0 };
       if ('directory' in job) abort.signal.throwIfAborted();

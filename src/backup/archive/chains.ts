@@ -3,7 +3,7 @@
 import { SECOND } from '../../base/units.ts';
 import { timeOf, timestampAt } from '../../collections/oplog/timestamp.ts';
 import { type EndCause, endFields, knownEnd, otherEnd } from '../../model/kinds/rangeEnd.ts';
-import type { OplogRange } from '../../protocol/oplogRanges.ts';
+import type { OplogRange, OpTime } from '../../protocol/oplogRanges.ts';
 import { splitAtBreaks } from '../oplog/ranges.ts';
 import { clockMarkOf, uncertainPeriods } from './clockSkew.ts';
 import { isIntact, keyFileBeside, type Position, type Segment, samePosition } from './layout.ts';
@@ -42,7 +42,7 @@ export function chainsOf(segments: readonly Segment[]): readonly Chain[] {
   return chains;
 }
 
-const opTimeOf = ({ ts, term }: Position): NonNullable<OplogRange['first']> => ({
+export const opTimeOf = ({ ts, term }: Position): OpTime => ({
   seconds: Number(ts >> 32n),
   increment: Number(ts & 0xffff_ffffn),
   term: Number(term),

@@ -1,8 +1,6 @@
 /** The file `NAME.snapshot.json`, beside the repository. */
 
 import { hash } from 'node:crypto';
-import { SECOND } from '../../base/units.ts';
-import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import { type SnapshotMetadata, snapshotMetadata } from '../../protocol/snapshot.ts';
 import { readParsed, type StorageFiles } from '../storage/files.ts';
 
@@ -32,25 +30,6 @@ export const writeSnapshotMetadata = (files: StorageFiles, metadata: SnapshotMet
     `${JSON.stringify({ ...metadata, checksum: checksumOf(metadata) }, null, 2)}\n`,
   );
 
-/** The restic snapshots that a restore needs. */
-export const resticIdsOf = ({ id, cluster }: SnapshotMetadata): readonly string[] =>
-  cluster?.parts.flatMap((part) => [part.id, part.oplogId]) ?? [id];
-
-/** A snapshot in the form in which all backups are listed. */
-export const snapshotBackup = ({ settings, ...snapshot }: SnapshotMetadata): BackupInfo => ({
-  name: snapshot.name,
-  type: 'snapshot',
-  state: 'succeeded',
-  sizeBytes: snapshot.addedBytes,
-  startedAt: snapshot.startedAt,
-  finishedAt: snapshot.finishedAt,
-  restoreTo: snapshot.cluster?.restoreTo ?? snapshot.lastWrite.seconds * SECOND,
-  mongodbVersion: snapshot.mongodbVersion,
-  fcv: snapshot.fcv,
-  replicaSets: snapshot.cluster?.parts.map(({ replicaSet, shardIndex }) => ({
-    name: replicaSet,
-    configServer: shardIndex === undefined,
-  })) ?? [{ name: snapshot.replicaSet, configServer: false }],
-  snapshot,
-  ...(settings && { settings }),
-});
+/** The restic snapshots that belong to it. */
+export const resticIdsOf = ({ id, cluster, continues }: SnapshotMetadata): readonly string[] =>
+  continues ? [] : (cluster?.parts.flatMap((part) => [part.id, part.oplogId]) ?? [id]);

@@ -7,6 +7,8 @@ import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import { LINE_BREAK_HINT } from '../../model/kinds/storagePassword.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
+import { snapshotBackup } from '../../protocol/backupInfo.ts';
+import { isContinuationName } from '../../protocol/continuation.ts';
 import type { SnapshotRepository } from '../../protocol/snapshot.ts';
 import { storageLocation } from '../../protocol/storage.ts';
 import type { StorageCommand } from '../../protocol/storageCommands.ts';
@@ -20,13 +22,7 @@ import { inBatches, type StorageFiles } from '../storage/files.ts';
 import { archivedBackup } from '../storage/listingCache.ts';
 import { REPOSITORY, type Restic, type ResticRun } from './cli.ts';
 import { CONFIG, KEYS } from './keyFiles.ts';
-import {
-  readSnapshotMetadata,
-  resticIdsOf,
-  SNAPSHOT_FILE,
-  snapshotBackup,
-  snapshotFile,
-} from './metadata.ts';
+import { readSnapshotMetadata, resticIdsOf, SNAPSHOT_FILE, snapshotFile } from './metadata.ts';
 import { damagedSnapshots, forget, hasFailed, prune } from './repository.ts';
 import { keepReserve, releaseReserve } from './reserve.ts';
 import { repositoryKey } from './suspects.ts';
@@ -70,7 +66,7 @@ async function describeSnapshot(files: StorageFiles, key: string, sizes: Sizes):
   const altered =
     metadata.isAltered &&
     `${key} does not match its checksum; put back a copy, or correct it and remove the field checksum`;
-  const problem = sizes.has(config) ? altered : `${config} is missing`;
+  const problem = sizes.has(config) || metadata.continues ? altered : `${config} is missing`;
   return { ...snapshotBackup(metadata), ...(problem && { problem }) };
 }
 
@@ -200,6 +196,7 @@ export async function deleteSnapshot(
   run: ResticRun,
 ): Promise<void> {
   await files.remove(snapshotFile(name));
+  if (isContinuationName(name)) return;
   // restic forgets only the snapshots that it can list and read.
   for (const id of resticIds?.own ?? []) await files.remove(repositoryKey('snapshots', id));
   if ((await files.read(CONFIG)) === null) return;

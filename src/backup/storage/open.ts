@@ -1,5 +1,6 @@
 /** Opens a storage of any type. The clients of buckets and servers are imported on demand. */
 
+import { posix } from 'node:path';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { type StorageTarget, usesRclone } from '../../protocol/storage.ts';
 import { whileProgressing } from '../../system/progress.ts';
@@ -68,3 +69,13 @@ export const withStorageProgress = <T>(
   whileProgressing({ what: 'the storage', limit, signal: outer }, ({ signal, advance }) =>
     withStorage(storage, signal, (files) => work(withReadProgress(files, advance), advance)),
   );
+
+/** The directory at a path relative to this one. */
+export const directoryAt = (storage: StorageTarget, path: string): StorageTarget =>
+  storage.type === 'filesystem'
+    ? { ...storage, path: posix.join(storage.path, path) }
+    : { ...storage, prefix: posix.join('/', storage.prefix, path).slice(1) };
+
+/** The directory with this name beside a database's own. Without a name, that is its own. */
+export const besideDirectory = (storage: StorageTarget, name: string | undefined): StorageTarget =>
+  name === undefined ? storage : directoryAt(storage, `../${name}`);

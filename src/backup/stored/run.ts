@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import { obtainRestic, resticInstaller } from '../../install/restic.ts';
 import { isSnapshotName } from '../../protocol/snapshot.ts';
-import { storageLocation } from '../../protocol/storage.ts';
-import type { StorageCommand, StorageResult } from '../../protocol/storageCommands.ts';
+import { type StorageTarget, storageLocation } from '../../protocol/storage.ts';
+import type { StorageCommand, StorageResult, StoredBackups } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
 import { PolledWork, type WorkGroup } from '../../system/work.ts';
@@ -13,14 +13,16 @@ import type { Directory } from '../method.ts';
 import { deleteBackup, pruneOplog, savedSpace, verifyBackup } from '../methods.ts';
 import { OplogSearches } from '../search/searches.ts';
 import type { ResticRun } from '../snapshots/cli.ts';
+import { writeSnapshotMetadata } from '../snapshots/metadata.ts';
 import { deleteSnapshot, RepositoryChecks, type ResticTools, withRestic } from '../snapshots/method.ts';
 import { storageFailure } from '../storage/failure.ts';
 import { inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { ListingCaches } from '../storage/listingCache.ts';
 import { requireMarker, runMarkerCommand } from '../storage/marker.ts';
-import { openStorage, withStorage, withStorageProgress } from '../storage/open.ts';
+import { directoryAt, openStorage, withStorage, withStorageProgress } from '../storage/open.ts';
 import { deleteBackups, listBackups, RECORD_FILE } from './backups.ts';
 import { checkFiles, ResticTrials } from './check.ts';
+import { withCheckedContinuations } from './continuations.ts';
 import { ReadBack } from './readBack.ts';
 import { TestNames } from './testNames.ts';
 
@@ -168,11 +170,27 @@ export class StorageCommands {
         return { ...done, replayBytes: Math.max(0, ...sizes) };
       }
       case 'list': {
-        const check: Directory['check'] =
-          repository && ((sizes) => this.#checks.verdictOn(repository, sizes));
-        const cache = this.#listings.of(storageLocation(command.storage));
-        return { ok: true, found: await listBackups(files, check, cache, command.startingWith) };
+        const list = (
+          from: StorageFiles,
+          storage: StorageTarget,
+          start?: string,
+        ): Promise<readonly StoredBackups[]> => {
+          const check: Directory['check'] =
+            password && ((sizes) => this.#checks.verdictOn({ storage, password }, sizes));
+          return listBackups(from, check, this.#listings.of(storageLocation(storage)), start);
+        };
+        const found = await withCheckedContinuations(
+          await list(files, command.storage, command.startingWith),
+          (path) => {
+            const other = directoryAt(command.storage, path);
+            return withStorage(other, resticRun.signal, (from) => list(from, other));
+          },
+        );
+        return { ok: true, found };
       }
+      case 'continuation':
+        await writeSnapshotMetadata(files, command.metadata);
+        return done;
       case 'check': {
         const { storage, withRestic } = command;
         await this.#testNames.use(storageLocation(storage), (key) => checkFiles(files, storage, key));

@@ -123,6 +123,18 @@ const backupStatus = z.strictObject({
     })
     .optional()
     .describe('Details of a successful snapshot.'),
+  continues: z
+    .strictObject({
+      snapshot: z.string().describe('Stored name of the snapshot that has the files.'),
+      snapshotTime: timestampText().describe('Point in time of that snapshot.'),
+      oplogFrom: timestampText()
+        .optional()
+        .describe("Time from which it needs the oplog in the backup's own directory."),
+    })
+    .optional()
+    .describe(
+      'Present if the backup is a continuation: the data after a restore or an undo, as an earlier snapshot and its oplog.',
+    ),
   continuous: z
     .boolean()
     .optional()

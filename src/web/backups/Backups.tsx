@@ -259,7 +259,11 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
             status?.snapshot ? (
               <>
                 {formatBytes(status.snapshot.restoredBytes)} when restored
-                <div className="muted small">{snapshotCost(status.snapshot)}</div>
+                <div className="muted small">
+                  {status.continues
+                    ? `continues a restore, with the files of ${utc(status.continues.snapshotTime)}`
+                    : snapshotCost(status.snapshot)}
+                </div>
               </>
             ) : status?.sizeBytes === undefined ? (
               '–'

@@ -2,9 +2,10 @@
 import { hash } from 'node:crypto';
 import type { BackupMember, BackupMethod } from '../../../src/agent/features/backup/method.ts';
 import type { JobResult, QueuedJob } from '../../../src/agent/features/backup/queue/queue.ts';
-import { snapshotBackup, writeSnapshotMetadata } from '../../../src/backup/snapshots/metadata.ts';
+import { writeSnapshotMetadata } from '../../../src/backup/snapshots/metadata.ts';
 import { withStorageProgress } from '../../../src/backup/storage/open.ts';
 import { MINUTE, SECOND } from '../../../src/base/units.ts';
+import { snapshotBackup } from '../../../src/protocol/backupInfo.ts';
 import type { SnapshotJob } from '../../../src/protocol/snapshot.ts';
 import { log, sleep, world } from './world.ts';
 

@@ -19,7 +19,7 @@ interface ClusterRange extends RestorePoint {
   readonly last: Cursor;
   readonly skipChecks: boolean;
   /** The snapshot's own oplog, which has the outcome of every transaction that is prepared in its files. */
-  readonly own: (cursor: Cursor) => AsyncIterable<RawDocument>;
+  readonly own: (cursor: Cursor) => AsyncIterable<RawDocument> | readonly RawDocument[];
   /** As `savedEntries`. */
   readonly saved: (cursor: Cursor, needsMore: () => boolean) => AsyncIterable<RawDocument>;
 }

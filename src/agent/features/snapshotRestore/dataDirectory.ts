@@ -1,6 +1,7 @@
 /** Turns recovered data into a directory on which a member can start at once. Every member must reach the same result. */
 
 import { BSON, Long, type MongoClient, Timestamp } from 'mongodb';
+import { opTimeOf } from '../../../backup/archive/chains.ts';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../../../backup/settings/cluster.ts';
 import { type Bytes, GIB, MIB, SECOND } from '../../../base/units.ts';
@@ -14,6 +15,7 @@ import { readSpace } from '../../core/host/space.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { RECOUNTED_BYTES } from '../../jobs/limits.ts';
 import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
+import { RESTORED } from '../backup/archive/history.ts';
 import { dropBackupState } from '../backup/methods.ts';
 import { compareSnapshot, removeRecordFile } from '../databaseSettings/record.ts';
 import { joinCluster } from './clusterIdentity.ts';
@@ -88,28 +90,30 @@ export async function removeWriteBlock(
   context.warn('user writes were blocked at that time, and are allowed now');
 }
 
-/** The server refuses every write and every reconfiguration while the default write concern names a mode that it lacks. */
+/** The server refuses every write and every reconfiguration while the default write concern names a mode that it lacks. Returns whether it did. */
 async function resetUndefinedWriteConcern(
   context: RecoveryContext,
   client: MongoClient,
   { config }: ReplicaSetSeed,
-): Promise<void> {
+): Promise<boolean> {
   const modes = Object.keys(modesOf(config['settings'] as ConfigSettings['settings']));
   const cluster = clusterSettingsOf(await readClusterDocuments(client));
   const warning = writeConcernWarning(cluster, { members: Number.POSITIVE_INFINITY, modes });
-  if (warning === null) return;
+  if (warning === null) return false;
   await client
     .db('config')
     .collection<{ _id: string }>('settings')
     .updateOne({ _id: CONCERNS_ID }, { $set: { 'defaultWriteConcern.w': 'majority' } });
   context.warn(warning);
+  return true;
 }
 
+/** The only oplog entry says which entry the data ends with, or why no replay leads to this data. */
 async function seedReplicaSet(
   context: RecoveryContext,
   client: MongoClient,
   { config, term, at }: ReplicaSetSeed,
-  last: Cursor,
+  { last, altered }: { readonly last: Cursor; readonly altered: string | null },
 ): Promise<void> {
   const local = client.db('local');
   const seconds = Math.max(Math.floor(at / SECOND), Number(last.ts >> 32n) + 1);
@@ -117,7 +121,7 @@ async function seedReplicaSet(
   const entry = {
     op: 'n',
     ns: '',
-    o: { msg: 'restored from a snapshot' },
+    o: { msg: RESTORED, ...(altered === null ? { last: opTimeOf(last) } : { altered }) },
     ts: new Timestamp({ t: seconds, i: 1 }),
     t: Long.fromNumber(term),
     v: Long.fromNumber(2),
@@ -131,12 +135,25 @@ async function seedReplicaSet(
 
 type DirectoryJob = Extract<RecoveryJob, { kind: 'directory' }>;
 
+/** What would keep a later replay from passing this restore; null if nothing. */
+async function unfinishedWork(
+  client: MongoClient,
+  { term }: ReplicaSetSeed,
+  { last, unfinishedIndexes }: Recovered,
+): Promise<string | null> {
+  if (unfinishedIndexes.length > 0) return 'the restore has dropped an index that was being built';
+  if (last.term >= term) return 'the restored oplog has a later election term than the database';
+  const open = await client.db('config').collection('transactions').findOne({ state: 'inProgress' });
+  return open && 'the restored oplog ends within a transaction';
+}
+
+/** Returns why no replay of the oplog leads to the adapted data; null if one does. */
 async function adaptData(
   context: RecoveryContext,
   job: DirectoryJob,
   client: MongoClient,
-  { written }: Recovered,
-): Promise<void> {
+  recovered: Recovered,
+): Promise<string | null> {
   const difference = job.skipChecks ? null : await compareSnapshot(client, dataPathOf(context));
   if (difference !== null)
     throw new RecoveryFailure(
@@ -145,11 +162,14 @@ async function adaptData(
       REPLAY_FAILED,
     );
   await removeRecordFile(dataPathOf(context));
-  await resetUndefinedWriteConcern(context, client, job.seed);
+  const altered = (await resetUndefinedWriteConcern(context, client, job.seed))
+    ? 'the restore has reset the default write concern'
+    : await unfinishedWork(client, job.seed, recovered);
   await removeWriteBlock(context, client);
   await dropSourceState(client);
   if (job.seed.cluster) await joinCluster(client, job.seed.cluster, job.source.replicaSet);
-  await correctCounts(context, client, written);
+  await correctCounts(context, client, recovered.written);
+  return altered;
 }
 
 async function hasSmallOplog(client: MongoClient): Promise<boolean> {
@@ -163,14 +183,14 @@ export async function prepareDirectory(
 ): Promise<Pick<RecoveryReport, 'position' | 'oplogFile' | 'unfinishedIndexes'>> {
   const result = await withRecoveredData(context, job, async (client, recovered) => {
     const isLastStart = recovered.oplogFile.skippedBytes > 0 && (await hasSmallOplog(client));
-    await adaptData(context, job, client, recovered);
-    if (isLastStart) await seedReplicaSet(context, client, job.seed, recovered.last);
-    return { ...recovered, isLastStart };
+    const adapted = { ...recovered, altered: await adaptData(context, job, client, recovered) };
+    if (isLastStart) await seedReplicaSet(context, client, job.seed, adapted);
+    return { ...adapted, isLastStart };
   });
   const { last, oplogFile, unfinishedIndexes, isLastStart } = result;
   // Only the next start deletes the file of the old oplog. A large one would delay the member's.
   if (!isLastStart)
-    await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, last));
+    await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, result));
   await flushAll(context);
   const position = `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
   return {

@@ -30,6 +30,7 @@ import { truncatesOplog } from '../../jobs/scratchConfig.ts';
 import { logPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { withSpace } from '../../jobs/space.ts';
 import { clusterEntries } from './clusterOplog.ts';
+import { joinedEntries, type Leg, legsOf, type ResolvedSource } from './continuation.ts';
 import { type History, historyEntries, rebuildOplog } from './oplogHistory.ts';
 import { saved } from './savedOplog.ts';
 import { blameMissingFiles, requireAllViews, skippingOplogFile } from './skipOplogFile.ts';
@@ -74,7 +75,7 @@ const APPLYING = /operations in batch".*?"firstOpTime":\D*(\d+)/g;
 const LOG_TAIL: Bytes = 64 * 1024;
 
 export interface Target extends Partial<RestorePoint> {
-  readonly source: RecoverySource;
+  readonly source: ResolvedSource;
   readonly skipChecks?: boolean;
   /** Replaces the saved oplog. It yields the entries after `last`, and advances `last`. */
   readonly entries?: (last: Cursor) => AsyncGenerator<RawDocument>;
@@ -105,15 +106,18 @@ export interface Recovered {
   readonly unfinishedIndexes: readonly IndexName[];
 }
 
+const legsTo = ({ source, time, increment }: Target): readonly Leg[] =>
+  legsOf(source, time === undefined ? undefined : { time, increment });
+
 /** The estimated disk space for replaying the saved oplog. */
-export async function spaceToReplay(
-  context: RecoveryContext,
-  { source, time, increment, skipChecks }: Target,
-): Promise<Bytes> {
-  if (time === undefined || skipChecks) return 0;
-  return withStorage(source.storage, context.signal, (files) =>
-    savedSpace(files, source, source.restoreTo, time, increment),
-  );
+export async function spaceToReplay(context: RecoveryContext, target: Target): Promise<Bytes> {
+  let space = 0;
+  for (const { source, until } of target.skipChecks ? [] : legsTo(target))
+    if (until !== undefined)
+      space += await withStorage(source.storage, context.signal, (files) =>
+        savedSpace(files, source, source.restoreTo, until.time, until.increment),
+      );
+  return space;
 }
 
 /** A check, whose cursor has no term, has no room for it and has read it with the files. */
@@ -134,18 +138,21 @@ async function* ownOplog(
 /** The entries after `last`, until the target. It advances `last`. */
 export function entriesUntilTarget(
   context: RecoveryContext,
-  { source, time, increment, skipChecks = false }: Target,
+  target: Target,
   last: Cursor,
-): AsyncIterable<RawDocument> | readonly RawDocument[] {
-  const point = { time: time ?? source.restoreTo, increment };
-  if (source.oplog === undefined) return time === undefined ? [] : saved(context, source, { last, ...point });
-  return clusterEntries({
-    replicaSet: source.replicaSet,
-    last,
-    ...point,
-    skipChecks,
-    own: (cursor) => ownOplog(context, source, cursor),
-    saved: (cursor, needsMore) => saved(context, source, { last: cursor, ...point, needsMore }),
+): AsyncIterable<RawDocument> {
+  return joinedEntries(legsTo(target), last, ({ source, after, until }) => {
+    const point = until ?? { time: source.restoreTo };
+    if (source.oplog === undefined)
+      return until === undefined ? [] : saved(context, source, { last, ...point });
+    return clusterEntries({
+      replicaSet: source.replicaSet,
+      last,
+      ...point,
+      skipChecks: target.skipChecks === true,
+      own: (cursor) => (after === undefined ? ownOplog(context, source, cursor) : []),
+      saved: (cursor, needsMore) => saved(context, source, { last: cursor, ...point, needsMore }),
+    });
   });
 }
 
@@ -393,7 +400,7 @@ export async function readSavedOplog(context: RecoveryContext, target: Target): 
  */
 export async function checkSource(context: RecoveryContext, target: Target): Promise<Bytes> {
   await checkFiles(context, target.source);
-  if (target.time === undefined) return 0;
+  if (target.time === undefined && target.source.continued === undefined) return 0;
   return Math.max(await readSavedOplog(context, target), await spaceToReplay(context, target));
 }
 

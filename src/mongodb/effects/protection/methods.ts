@@ -6,6 +6,7 @@ import type { RestoreSource } from '../../plan/protection/restore/types.ts';
 import { command } from '../core/commands.ts';
 import type { Effect } from '../core/effect.ts';
 import type { Work } from '../core/work.ts';
+import { recordContinuation } from './backup/archive/continuation.ts';
 import { archiveGoalFields, pruneOplog } from './backup/archive/steps.ts';
 import { PBM_EFFECTS, pbmGoalFields, pbmJobOf } from './backup/pbm/steps.ts';
 import { snapshotJobOf } from './backup/snapshots/jobs.ts';
@@ -13,7 +14,7 @@ import { PBM_STAGE_EFFECTS } from './restore/pbm/effects.ts';
 import { checkFiles } from './restore/pbm/verify.ts';
 import { checkSnapshot } from './restore/snapshots/preparationEffects.ts';
 
-export const METHOD_EFFECTS = { pruneOplog, ...PBM_EFFECTS };
+export const METHOD_EFFECTS = { pruneOplog, recordContinuation, ...PBM_EFFECTS };
 
 export const methodGoalFields = async (
   work: Work,

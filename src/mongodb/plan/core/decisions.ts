@@ -262,6 +262,8 @@ export interface StepResult {
   readonly term?: number;
   /** markOplog: the timestamp of the write. */
   readonly mark?: string;
+  /** recordContinuation: why there is none. */
+  readonly obstacle?: string;
   /** setTtls */
   readonly ttls?: TtlProgress;
   /** setSuspend: the resulting generation. */

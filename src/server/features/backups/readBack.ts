@@ -144,7 +144,10 @@ export class ReadBackScheduler {
     const stored = provider.backupIndex
       .backupsNaming(metadata)
       .filter((backup) => isBackupOf(backup, database) && backup.metadata.deletionTimestamp === null)
-      .filter(({ status }) => status?.snapshot && status.storage === storage && wasCompleted(status))
+      .filter(
+        ({ status }) =>
+          status?.snapshot && !status.continues && status.storage === storage && wasCompleted(status),
+      )
       .toSorted((a, b) => timeOf(a.status?.restoreTo) - timeOf(b.status?.restoreTo));
     const prefix = stored.at(-1)?.status?.prefix;
     return prefix === undefined

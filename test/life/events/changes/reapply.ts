@@ -3,8 +3,7 @@ import { type Change, isManaged } from '../../event.ts';
 import { applyFields, backupPolicy, deleteShop, replaceData } from '../../requests.ts';
 
 export default {
-  // Belay does not choose between two histories.
-  needs: (shape) => isManaged(shape) && !shape.isClone,
+  needs: isManaged,
   async run(scenario) {
     const { expected } = await deleteShop(scenario);
     const dataSource = { storage: backupPolicy(scenario)['storage'], optional: true };

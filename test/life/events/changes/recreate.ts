@@ -4,7 +4,6 @@ import { bringBack, deleteShop, replaceData } from '../../requests.ts';
 
 export default {
   needs: isManaged,
-  leaves: (shape) => ({ ...shape, isClone: true }),
   async run(scenario) {
     const { command, expected } = await deleteShop(scenario);
     await replaceData(scenario, 'the database that was brought back', expected, () =>

@@ -5,7 +5,6 @@ import { backUpState, restoreState } from '../../stateRestore.ts';
 
 export default {
   needs: isManaged,
-  leaves: (shape) => ({ ...shape, isClone: true }),
   async run(scenario) {
     const { command, expected } = await deleteShop(scenario);
     await replaceData(scenario, 'the clone that a state restore interrupted', expected, async () => {

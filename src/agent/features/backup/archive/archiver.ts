@@ -378,6 +378,7 @@ export class Archiver {
       ...(!role.isPrimary && !this.#goal.soleUploader && { primary: this.#primary(role) }),
       readConcern: 'majority',
       shared: this.#member.shared(),
+      continuesRestore: this.#goal.continuesRestore === true,
       sharded,
       until,
       uploaded,

@@ -36,9 +36,12 @@ export async function hasEntry(client: MongoClient, { ts, term }: Position): Pro
   return (await oplogOf(client).findOne(filter, POSITION)) !== null;
 }
 
-/** Whether an entry other than a no-op has this timestamp or a later one. */
-export async function hasWritesFrom(client: MongoClient, ts: bigint): Promise<boolean> {
-  const filter = { ts: { $gte: new Timestamp(ts) }, op: { $ne: 'n' } };
+/** Whether an entry other than a no-op has this timestamp or a later one, up to `last`. */
+export async function hasWritesFrom(client: MongoClient, ts: bigint, last?: bigint): Promise<boolean> {
+  const filter = {
+    ts: { $gte: new Timestamp(ts), ...(last && { $lte: new Timestamp(last) }) },
+    op: { $ne: 'n' },
+  };
   return (await oplogOf(client).findOne(filter, POSITION)) !== null;
 }
 

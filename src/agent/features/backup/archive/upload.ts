@@ -6,6 +6,8 @@ import type { Position, Segment } from '../../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { type Bytes, MIB } from '../../../../base/units.ts';
+import { isLaterHistory } from '../../../../protocol/dataDirectory.ts';
+import { findBoundary, findHistoryStart } from './history.ts';
 import { batchesOf, findPosition, hasEntry, openTransactions, type Reading } from './source.ts';
 
 /** A segment is held in memory until it is uploaded. */
@@ -19,6 +21,8 @@ interface Upload extends Reading {
   /** For a secondary. It begins no timeline unless the primary has answered, which might continue the old one beside it. */
   readonly primary?: MongoClient;
   readonly sharded: boolean;
+  /** As in `ArchiveGoal`. */
+  readonly continuesRestore?: boolean;
   /** Called after each segment. Returns whether to continue. */
   readonly uploaded: (segment: Segment) => Promise<boolean>;
 }
@@ -51,14 +55,35 @@ export async function continueTimeline(upload: Upload): Promise<boolean> {
   return true;
 }
 
-/** Continues the archive, or else begins a new timeline, whose number must follow all others in the storage. */
+/** Its number must follow all others in the storage. */
+export const beginTimeline = (upload: Upload, start: Position): Promise<void> =>
+  copy(upload, upload.member, (upload.writer.tip?.timeline ?? 0) + 1, start, new Set());
+
+/** Data that has returned may have more entries of the tip's term. Those of later terms may be from after its return. */
+async function finishTerm(upload: Upload): Promise<void> {
+  const {
+    writer: { tip },
+    member,
+    until,
+  } = upload;
+  if (tip === undefined || !(await hasEntry(member, tip.end))) return;
+  const { before } = await findBoundary(member, tip.end, until, ({ term }) => term > tip.end.term);
+  await continueTimeline({ ...upload, until: before, shared: undefined });
+}
+
+/** Continues the archive, or else begins a new timeline. */
 export async function uploadOplog(upload: Upload): Promise<void> {
   const { writer, files, member, until } = upload;
+  const beginsHistory =
+    upload.continuesRestore && isLaterHistory(Number(writer.tip?.end.term ?? 0), Number(until.term));
+  if (beginsHistory) await finishTerm(upload);
   const { tip } = writer;
-  if (await continueTimeline(upload)) return;
+  if (!beginsHistory && (await continueTimeline(upload))) return;
   await writer.listAll(files);
-  const start = writer.tip?.key === tip?.key ? await findPosition(member, until) : null;
-  if (start !== null) await copy(upload, member, (tip?.timeline ?? 0) + 1, start, new Set());
+  if (writer.tip?.key !== tip?.key) return;
+  const first = beginsHistory ? await findHistoryStart(member, until) : null;
+  const start = first?.after ?? (await findPosition(member, until));
+  if (start !== null) await beginTimeline(upload, start);
 }
 
 /** Uploads the entries of a gap again. Returns false if no member has them any more. */

@@ -13,6 +13,7 @@ import {
 } from '../../../../backup/archive/layout.ts';
 import { isAlteredFile } from '../../../../backup/storage/documents.ts';
 import { listFiles, type StorageFiles } from '../../../../backup/storage/files.ts';
+import { directoryAt } from '../../../../backup/storage/open.ts';
 import { withStorageProgress } from '../../../../backup/stored/run.ts';
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { operationOf, operationsOf } from '../../../../collections/oplog/operation.ts';
@@ -24,7 +25,7 @@ import { databaseOf, parseDirectory } from '../../../../protocol/backupDirectory
 import type { ComparisonFacts } from '../../../../protocol/comparison.ts';
 import { isLaterHistory } from '../../../../protocol/dataDirectory.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
-import type { StorageTarget } from '../../../../protocol/storage.ts';
+import { storageLocation } from '../../../../protocol/storage.ts';
 import { appendNote } from '../archive/notes.ts';
 import { findPosition, hasEntry, POSITION, position } from '../archive/source.ts';
 
@@ -40,7 +41,7 @@ interface Comparison {
 
 export async function compareWithStorage(comparison: Comparison): Promise<Differences> {
   const { goal, primary, signal } = comparison;
-  const { parent, name } = splitDirectory(goal.storage);
+  const [parent, name] = [directoryAt(goal.storage, '..'), posix.basename(storageLocation(goal.storage))];
   const lostWrites = await withStorageProgress(goal.storage, signal, (files) =>
     findLostWrites(comparison, files),
   );
@@ -51,12 +52,6 @@ export async function compareWithStorage(comparison: Comparison): Promise<Differ
   // A deposed primary lacks the writes of its successor, but it cannot commit a write either.
   if (!(await appendNote(primary))) throw new Error('the primary cannot commit a write');
   return { ...(lostWrites && { lostWrites }), ...(laterDirectories.length > 0 && { laterDirectories }) };
-}
-
-function splitDirectory(storage: StorageTarget): { readonly parent: StorageTarget; readonly name: string } {
-  return storage.type === 'filesystem'
-    ? { parent: { ...storage, path: posix.dirname(storage.path) }, name: posix.basename(storage.path) }
-    : { parent: { ...storage, prefix: posix.dirname(storage.prefix) }, name: posix.basename(storage.prefix) };
 }
 
 /** The oplog reaches back to this position, and does not have its entry. The archive has no entry that can be rolled back. */

@@ -1,7 +1,7 @@
 /** What the jobs that take and complete a snapshot share. */
 
-import { snapshotBackup } from '../../../../backup/snapshots/metadata.ts';
 import type { Millis } from '../../../../base/units.ts';
+import { snapshotBackup } from '../../../../protocol/backupInfo.ts';
 import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
 import type { BackupMember } from '../method.ts';
 import type { JobResult, QueuedJob } from '../queue/queue.ts';

@@ -5,6 +5,7 @@
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ProblemDraft } from '../../core/problems.ts';
 import type { State } from '../../core/types.ts';
+import { CONTINUATION_STEPS, trackOrigin } from './archive/continuation.ts';
 import { updateArchive } from './archive/continuous.ts';
 import { archiveProblems } from './archive/coverage.ts';
 import { ARCHIVE } from './archive/method.ts';
@@ -23,10 +24,11 @@ import type { BackupStep, FailedDeletion, JobTask, QueuedBackup } from './types.
 export const METHOD_UPDATES: readonly ((input: PlannerInput) => State)[] = [
   recordOutdatedData,
   updateArchive,
+  trackOrigin,
   ...PBM_UPDATES,
 ];
 
-export const METHOD_STEPS = { ...ARCHIVE_STEPS, ...PBM_STEPS };
+export const METHOD_STEPS = { ...ARCHIVE_STEPS, ...CONTINUATION_STEPS, ...PBM_STEPS };
 
 export const methodSteps = (input: PlannerInput): readonly BackupStep[] => [
   ...archivePruning(input),

@@ -13,6 +13,7 @@ import { componentOf } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { backupLeader } from './agents.ts';
 import { archiveObstacle, lateAt } from './archive/archive.ts';
+import { continuationSteps } from './archive/continuation.ts';
 import {
   backupsOf,
   isSnapshot,
@@ -41,7 +42,7 @@ import {
 } from './queue.ts';
 import { requestedLock } from './snapshots/snapshotLock.ts';
 import { failingUpload, snapshotTask } from './snapshots/snapshots.ts';
-import { backedUpSets, backupState, isContinuous, policyOf } from './state.ts';
+import { backedUpSets, backupState, isContinuous, managedUsersOf, policyOf } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, RunningJob } from './types.ts';
 
 export function planBackups(input: QueueInput, others: Plan): Plan {
@@ -112,6 +113,9 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
   // Its result can change the directory.
   const search = job === null ? due(searchSteps(input)) : [];
   if (search.length > 0) return search;
+  // Without its continuation, the archive would have writes that nothing restores. After a failure, the archive begins anyway.
+  const continuations = due(continuationSteps(input));
+  if (continuations.length > 0) return [...due(following), ...continuations];
   const goals = due(goalSteps(input).filter((step) => !disturbsJob(input, step)));
   return due([
     ...following,
@@ -194,9 +198,7 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
       ? state.balancerSet.on
       : null;
   const balancer = switched ?? workingRouter(input.all)?.database?.router?.balancer === 'full';
-  const managedUsers = state.users.flatMap(({ db, username, unproven }) =>
-    unproven ? [] : `${db}.${username}`,
-  );
+  const managedUsers = managedUsersOf(state);
   return {
     kind: 'backup',
     uid: backup.uid,

@@ -59,3 +59,6 @@ export function policyOf({ desired, state }: PlannerInput): DesiredBackup | unde
 
 export const isContinuous = ({ desired }: Pick<PlannerInput, 'desired'>): boolean =>
   desired.backup?.continuous !== undefined;
+
+export const managedUsersOf = ({ users }: State): readonly string[] =>
+  users.flatMap(({ db, username, unproven }) => (unproven ? [] : `${db}.${username}`));

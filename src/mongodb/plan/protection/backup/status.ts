@@ -19,6 +19,7 @@ import {
   isSnapshot,
   isUnfinished,
   lastGoodRun,
+  startingPoints,
   storageObstacle,
   storageOf,
 } from './catalog/backups.ts';
@@ -197,7 +198,7 @@ function lastSuccessfulOf(usable: readonly BackupRequest[]): Pick<BackupSummary,
 }
 
 const archiveOf = (input: Destination): ArchiveSummary =>
-  archiveSummary(input, timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil));
+  archiveSummary(input, timeOf(startingPoints(input).findLast(hasArchive)?.status.restorableUntil));
 
 function furthestArchive(input: PlannerInput): ArchiveSummary {
   const [main, ...copies] = destinationsOf(input);

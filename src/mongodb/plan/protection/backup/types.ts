@@ -5,6 +5,7 @@ import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/inde
 import type { StoredName } from '../../../../model/kinds/backup.ts';
 import type { ArchiveFacts, ArchiveFields } from '../../../../protocol/archive.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
+import type { OplogSpan } from '../../../../protocol/continuation.ts';
 import type { FileFault } from '../../../../protocol/readBack.ts';
 import type { SnapshotPart, SnapshotSource } from '../../../../protocol/snapshot.ts';
 import type { StorageMarker } from '../../../../protocol/storage.ts';
@@ -267,6 +268,21 @@ export interface ArchiveTarget {
   readonly soleUploader?: true;
 }
 
+/** Where the data of the last restore, undo or rollback came from. */
+export interface DataOrigin {
+  readonly epoch: number;
+  /** The directory with that data's snapshots and archive. */
+  readonly prefix: string;
+  /** The stored name of the restored backup. Absent if kept data has returned. */
+  readonly backup?: string;
+  readonly cut?: NonNullable<OplogSpan['cut']>;
+  /** The storages that get a continuation, and those that still await it. */
+  readonly storages: readonly string[];
+  readonly pending: readonly string[];
+  /** Why a storage gets none. */
+  readonly obstacle?: string;
+}
+
 interface PrunedArchive {
   /** The oplog before this time is deleted. */
   readonly before: Millis;
@@ -318,6 +334,7 @@ export interface BackupState extends PbmState, BaseRecords {
   /** The goal last sent to each member. */
   readonly goals: Readonly<Record<string, SentGoal>>;
   readonly archive?: ArchiveState;
+  readonly origin?: DataOrigin | undefined;
 
   /** The last rotation of the backup user's password. */
   readonly rotation: { readonly uid: string; readonly staged: boolean } | null;
@@ -412,6 +429,8 @@ export interface QueuedBackup {
 }
 
 export type BackupStep =
+  /** `primaries` has one member of each replica set. */
+  | { readonly kind: 'recordContinuation'; readonly storage: string; readonly primaries: readonly string[] }
   /** Searches the storages for earlier backups under the database's name, and imports the latest. */
   | { readonly kind: 'findEarlierData'; readonly database: string; readonly storages: readonly string[] }
   /** Registers the backups that are newer than the restored state, and removes those that have expired since. */

@@ -8,6 +8,7 @@ import { isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { withNewHistory } from '../backup/catalog/histories.ts';
 import { contentNotes } from './contents.ts';
+import { isOwnData } from './origin.ts';
 import { describeSource, formatTime, selects, sourceStatusOf } from './source.ts';
 import { keptBy, keptFor, withActive, withExpiry, withRestore } from './state.ts';
 import type {
@@ -131,10 +132,12 @@ function undoNotes(
 /** After a successful restore. A return to an earlier time of the same data continues its history. */
 function withHistory(state: State, { source, namespaces, undo }: ActiveRestore, now: Millis): State {
   if (namespaces.length > 0) return state;
-  if (awaitsClone(state))
-    return state.earlierData && source
-      ? { ...state, earlierData: { source: { directory: source.prefix, database: source.database } } }
-      : state;
+  if (awaitsClone(state)) {
+    if (source === null) return state;
+    if (state.earlierData)
+      return { ...state, earlierData: { source: { directory: source.prefix, database: source.database } } };
+    return isOwnData(state, source) ? withNewHistory(state, 'continued', now) : state;
+  }
   const same =
     source === null
       ? (keptFor(state, undo)?.at ?? 0) >= parseDirectory(state.backupPrefix).since

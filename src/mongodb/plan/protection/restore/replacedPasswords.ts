@@ -15,6 +15,8 @@ function timeOfUsers({ state, desired }: PlannerInput, restore: ActiveRestore): 
   const { source, time, undo } = restore;
   if (source === null) return keptFor(state, undo)?.at ?? 0;
   if (source.database !== desired.name || source.namespace !== desired.namespace) return 0;
+  // An earlier restore has disabled passwords outside the oplog.
+  if (source.snapshotTime !== undefined) return source.snapshotTime;
   return hasDataFiles(restore) ? restoredUntil(source, time) : Date.parse(filesNameOf(source)) || 0;
 }
 

@@ -21,6 +21,7 @@ import { withKeptData } from './kept.ts';
 import { keptIdentity, withDataKeptOn, withoutSetIds } from './keptRecovery.ts';
 import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
 import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
+import { withOrigin } from './origin.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
 import { replacedPasswords } from './replacedPasswords.ts';
 import { beginStops } from './separation.ts';
@@ -84,7 +85,7 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
     ({ db, username }) => !state.users.some((u) => u.db === db && u.username === username),
   );
   return {
-    ...state,
+    ...withOrigin(input, state, restore, target),
     ...beginStops(state, input.now),
     members: views(state, input.observed).map((view) => switchedMember(input, view, goalOf(view.member))),
     replicaSets: state.replicaSets.map((set) => switchedSet(set, target)),
@@ -95,6 +96,7 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
 
 const describeData = (input: PlannerInput): KeptDirectories => ({
   generation: input.state.restore?.generation ?? 0,
+  backupPrefix: input.state.backupPrefix,
   available: hasPrimaries(input),
   replicaSets: input.state.replicaSets,
   users: input.state.users,

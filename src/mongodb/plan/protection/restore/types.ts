@@ -28,6 +28,8 @@ export interface RestoreSource extends StoredName {
   readonly snapshot?: { readonly id: string; readonly filesBytes: Bytes };
   /** Its oplog is in the archive. */
   readonly continuous?: true;
+  /** For a continuation: the time of the snapshot that has the files. */
+  readonly snapshotTime?: Millis;
   /** The BackupStorage, and the source database's directory on it. */
   readonly storage: string;
   readonly prefix: string;
@@ -172,6 +174,8 @@ export interface KeptMember extends Pick<PreparingMember, 'name' | 'index'> {
 /** The part of the state that describes the data in a set of directories. */
 export interface KeptDirectories {
   readonly generation: number;
+  /** The directory of its backups. Absent before 0.7.0. */
+  readonly backupPrefix?: string;
   /** Every replica set had a primary. */
   readonly available: boolean;
   readonly members: readonly KeptMember[];

@@ -20,7 +20,8 @@ import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
 import {
   allStoredBackups,
   backupsOf,
-  goodBackups,
+  type goodBackups,
+  startingPoints,
   storedBackups,
 } from '../../protection/backup/catalog/backups.ts';
 import { remedyTargetOf } from '../../protection/backup/catalog/missingData.ts';
@@ -135,7 +136,7 @@ interface RestorePoint {
 /** A drill may have failed for reasons of its own. Earlier data is the last resort. */
 const usableBackups = (input: PlannerInput): ReturnType<typeof goodBackups> =>
   [
-    goodBackups(input),
+    startingPoints(input),
     storedBackups(input).filter(({ status }) => status.problem?.reason === 'DrillFailed'),
     allStoredBackups(input).filter(({ status }) => status.problem === undefined),
   ].find(({ length }) => length > 0) ?? [];

@@ -6,6 +6,7 @@ import {
   archivesIn,
 } from '../../../../../protocol/archive.ts';
 import type { StepOf } from '../../../../plan/core/decisions.ts';
+import { backupState } from '../../../../plan/protection/backup/state.ts';
 import type { ArchiveTarget, MemberGoal } from '../../../../plan/protection/backup/types.ts';
 import type { Effect } from '../../../core/effect.ts';
 import { done, type Work } from '../../../core/work.ts';
@@ -18,6 +19,7 @@ export async function archiveGoalFields(work: Work, goal: MemberGoal): Promise<A
   const goalOf = async ({ storage, interval, soleUploader }: ArchiveTarget): Promise<ArchiveGoal> => ({
     ...(await repositoryOf(work, storage)),
     intervalMillis: interval,
+    ...(backupState(work.state).origin?.storages.includes(storage) && { continuesRestore: true }),
     ...(soleUploader && { soleUploader }),
   });
   return archiveFields(await Promise.all(archivesIn(goal).map(goalOf)));

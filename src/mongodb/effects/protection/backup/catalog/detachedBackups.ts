@@ -112,6 +112,7 @@ function isLastBase({ backupIndex }: ReconcilerDeps, backup: BackupObject): bool
     .some(
       ({ status }) =>
         status?.continuous &&
+        !status.continues &&
         status.phase === 'Ready' &&
         !hasFailedProof(status) &&
         status.destination === destination &&

@@ -20,8 +20,9 @@ export const backupsAmong = (users: readonly StorageUser[]): readonly BackupObje
 export const hasSnapshots = (backups: readonly BackupObject[]): boolean =>
   backups.some((backup) => backup.spec.type === 'snapshot');
 
-/** The restic snapshots that a restore of this backup needs. */
+/** The restic snapshots that belong to this backup. */
 export function resticIdsOf({ status }: BackupObject): readonly string[] {
+  if (status?.continues) return [];
   const { id, parts } = status?.snapshot ?? {};
   return parts?.flatMap((part) => [part.id, part.oplogId]) ?? (id ? [id] : []);
 }

@@ -254,8 +254,8 @@ export class Storages {
     const excluded =
       (storage.type !== 'filesystem' && this.#origins.get(storage)?.object.status?.hostsWithoutMarker) || [];
     const rank = (facts: HostFacts): number =>
-      (['snapshots', 'storageMarker', 'shardedSnapshots', 'oplogArchive'] as const).filter((name) =>
-        supports(facts, name),
+      (['snapshots', 'storageMarker', 'shardedSnapshots', 'oplogArchive', 'continuations'] as const).filter(
+        (name) => supports(facts, name),
       ).length;
     const usable = this.#agents
       .hosts()

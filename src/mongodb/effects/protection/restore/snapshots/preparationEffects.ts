@@ -4,6 +4,7 @@ import { BelayError, check } from '../../../../../base/error.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { readProblemOf } from '../../../../../model/kinds/storageTypes.ts';
 import { JOURNAL_COMPRESSOR } from '../../../../../model/mongodb/serverOptions.ts';
+import { isContinuationName } from '../../../../../protocol/continuation.ts';
 import { missingFeature } from '../../../../../protocol/features.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../../protocol/recovery.ts';
 import { isSnapshotName } from '../../../../../protocol/snapshot.ts';
@@ -125,7 +126,9 @@ export async function startRecovery(
     const unreachable = needsRclone
       ? missingFeature(own, storage.type === 's3' ? 'databaseRecords' : 'rcloneStorages')
       : null;
-    const message = unreachable ?? agentProblems(own, 'increment' in job ? job : {})[0]?.message;
+    const unknown =
+      'source' in job && isContinuationName(job.source.name) ? missingFeature(own, 'continuations') : null;
+    const message = unreachable ?? unknown ?? agentProblems(own, 'increment' in job ? job : {})[0]?.message;
     if (message !== undefined) return failed('Refused', message, 'never');
     return await command(work, member, { kind: 'startRecovery', requestId, job });
   } catch (failure) {

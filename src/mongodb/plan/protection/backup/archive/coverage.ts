@@ -4,7 +4,7 @@ import { hasBackupMember, hasTakenOver } from '../../../core/activity/adoption.t
 import { awaitsClone, restoreStopsBackups } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
-import { goodBackups, hasArchive, storageObstacle, storageOf } from '../catalog/backups.ts';
+import { goodBackups, hasArchive, startingPoints, storageObstacle, storageOf } from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
 import { problemsOfEach } from '../destinations.ts';
 import { oplogMethodOf } from '../methods.ts';
@@ -26,7 +26,7 @@ export const locationOf = (input: PlannerInput, { status }: BackupRequest): stri
 /** For each storage that gets the oplog, the newest of these snapshots, unless its range has ended. */
 export function continuedSnapshots(
   input: PlannerInput,
-  among = goodBackups(input),
+  among = startingPoints(input),
 ): readonly BackupRequest[] {
   const newest = new Map(among.filter(hasArchive).map((backup) => [backup.status.storage, backup]));
   return [...newest.values()].filter(
@@ -74,6 +74,16 @@ const hasWrites = ({ state }: PlannerInput): boolean =>
   !awaitsClone(state) &&
   !restoreStopsBackups(state);
 
+/** Says why the last restore has no continuation, until a snapshot has followed it. */
+function withoutContinuation({ state }: PlannerInput): string {
+  const { origin, coveredRestore } = backupState(state);
+  const cause =
+    origin?.obstacle ?? state.retries.find(({ action }) => action === 'recordContinuation')?.message;
+  return cause && coveredRestore !== state.restore?.restoredAt
+    ? `; the archive does not continue across the restore: ${cause}`
+    : '';
+}
+
 /** Why the latest writes cannot be restored; null if they can. */
 function unprotectedWrites(input: PlannerInput): ProblemDraft | null {
   if (!isContinuous(input) || !hasWrites(input) || isSavedByEarlierMethod(input)) return null;
@@ -86,7 +96,7 @@ function unprotectedWrites(input: PlannerInput): ProblemDraft | null {
   if (snapshots.length === 0)
     return {
       code: 'ArchiveWithoutBase',
-      message: 'new writes cannot be restored until a base snapshot succeeds',
+      message: `new writes cannot be restored until a base snapshot succeeds${withoutContinuation(input)}`,
     };
   if (stoppingSince === undefined && !input.state.suspended)
     return commonProblem(snapshots.map(({ status }) => storageProblem(input, status.storage)));

@@ -6,8 +6,8 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import {
   awaitsBaseCheck,
   baseBackups,
-  goodBackups,
   hasBase,
+  startingPoints,
   storageOf,
   wasChecked,
 } from '../catalog/backups.ts';
@@ -97,7 +97,7 @@ function hasOplogToArchive(
     (member) => member.replicaSet === name && member.serviceId !== null && !isOnLostHost(observed, member),
   );
   if (!canUpload || now - othersFollowSince > REMOVED_SHARD_LIMIT) return false;
-  const withShard = goodBackups(input).filter(({ status }) => status.replicaSets?.includes(name));
+  const withShard = startingPoints(input).filter(({ status }) => status.replicaSets?.includes(name));
   return continuedSnapshots(input, withShard).length > 0;
 }
 

@@ -8,18 +8,17 @@ import { BACKGROUND_STEP, type StepTable } from '../../../core/stepDefinition.ts
 import type { State } from '../../../core/types.ts';
 import { backupsOf, hasArchive, isEarlier, storageOf } from '../catalog/backups.ts';
 import { timeOf } from '../catalog/restorePoints.ts';
-import { type Safeguards, safeguardsOf } from '../catalog/retention.ts';
-import { recoveryWindow } from '../catalog/window.ts';
+import { awaitsContinuation, earliestRestore, type Safeguards, safeguardsOf } from '../catalog/retention.ts';
 import { destinationsOf } from '../destinations.ts';
 import { backupState, isContinuous, withBackup } from '../state.ts';
 import type { BackupStep, FailedDeletion } from '../types.ts';
 
 /** The time from which the archive is kept. An older snapshot stays restorable, but loses its oplog. */
-export const archiveStart = (input: PlannerInput, { confirmed, held }: Safeguards): Millis =>
+export const archiveStart = (input: PlannerInput, safeguards: Safeguards): Millis =>
   Math.min(
-    recoveryWindow(input, confirmed)?.start ?? 0,
-    ...held.flatMap((backup) =>
-      backup && hasArchive(backup) && !isEarlier(input, backup) ? timeOf(backup.status.restoreTo) : [],
+    earliestRestore(input, safeguards),
+    ...backupsOf(input).flatMap(
+      (backup) => (!isEarlier(input, backup) && timeOf(backup.status.continues?.oplogFrom)) || [],
     ),
   );
 
@@ -29,7 +28,7 @@ export const archivePruning = (input: PlannerInput): readonly BackupStep[] =>
 /** The oplog chunks from before the archive stay as long as a backup that they continue. */
 function pruningOf(input: PlannerInput): readonly BackupStep[] {
   const { archive } = backupState(input.state);
-  if (archive === undefined || input.desired.backup === undefined) return [];
+  if (archive === undefined || input.desired.backup === undefined || awaitsContinuation(input)) return [];
   const before = archiveStart(input, safeguardsOf(input));
   const chunkStarts = backupsOf(input).flatMap((backup) =>
     backup.status.restorableUntil && !hasArchive(backup) && !isEarlier(input, backup)

@@ -7,6 +7,7 @@ import type { BackupStorage } from '../../../../../model/index.ts';
 import { withStoredName } from '../../../../../model/kinds/backup.ts';
 import { codeFor } from '../../../../../model/kinds/problemTable.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
+import { type Continuation, needsArchive, pointOfEntry } from '../../../../../protocol/continuation.ts';
 import {
   type MethodFields,
   methodFieldsOf,
@@ -36,6 +37,10 @@ export const isSnapshot = ({ spec }: BackupRequest): boolean => spec.type === 's
 
 /** The oplog archive continues it. */
 export const hasArchive = ({ status }: BackupRequest): boolean => status.continuous === true;
+
+/** It has no files of its own, so it is no reason to take or to delete another backup. */
+export const isContinuation = ({ status }: Pick<BackupRequest, 'status'>): boolean =>
+  status.continues !== undefined;
 
 export const storageOf = (
   { observed }: PlannerInput,
@@ -137,6 +142,22 @@ function dataPointOf(
   };
 }
 
+function continuationStatus({
+  snapshot,
+  snapshotTime,
+  spans,
+}: Continuation): NonNullable<BackupStatus['continues']> {
+  const starts = Object.values(spans)
+    .flat()
+    .filter((span) => span.directory === undefined && needsArchive(span))
+    .map(({ after }) => pointOfEntry(after).time);
+  return {
+    snapshot,
+    snapshotTime: timeText(snapshotTime),
+    ...(starts.length > 0 && { oplogFrom: timeText(Math.min(...starts)) }),
+  };
+}
+
 export const succeededStatus = (backup: BackupInfo, job?: Period): Partial<BackupStatus> => ({
   state: 'Succeeded',
   ...withStoredName(backup.name),
@@ -147,6 +168,7 @@ export const succeededStatus = (backup: BackupInfo, job?: Period): Partial<Backu
   replicaSets: backup.replicaSets.map(({ name }) => name),
   ...(backup.settings && { settings: backup.settings }),
   ...(backup.snapshot && { snapshot: snapshotStatus(backup.snapshot) }),
+  ...(backup.snapshot?.continues && { continues: continuationStatus(backup.snapshot.continues) }),
   ...(backup.snapshot?.source.continuous && { continuous: true }),
   ...(backup.problem && { problem: { reason: 'Inconsistent', message: backup.problem } }),
 });
@@ -196,6 +218,10 @@ export const unfinishedBackups = (input: PlannerInput): readonly BackupRequest[]
 export const isEarlier = ({ state }: PlannerInput, { status }: BackupRequest): boolean =>
   (status.prefix ?? state.backupPrefix) !== state.backupPrefix;
 
+/** It belongs to the current history, and has files of its own. */
+export const isCurrentCopy = (input: PlannerInput, backup: BackupRequest): boolean =>
+  !isEarlier(input, backup) && !isContinuation(backup);
+
 /** Successful backups whose files exist, oldest data first. */
 export const allStoredBackups = perInput((input): readonly BackupRequest[] =>
   backupsOf(input)
@@ -203,20 +229,26 @@ export const allStoredBackups = perInput((input): readonly BackupRequest[] =>
     .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo)),
 );
 
-/** Those of the current history. */
+/** Those of the current history, without the continuations. */
 export const storedBackups = (input: PlannerInput): readonly BackupRequest[] =>
-  allStoredBackups(input).filter((backup) => !isEarlier(input, backup));
+  allStoredBackups(input).filter((backup) => isCurrentCopy(input, backup));
 
 /** Those, and the ones that are `Missing`. Retention reckons with their return, because a listing can be wrong. */
 export const completedBackups = perInput((input): readonly BackupRequest[] =>
   backupsOf(input)
-    .filter((backup) => wasCompleted(backup.status) && !backup.deleting && !isEarlier(input, backup))
+    .filter((backup) => wasCompleted(backup.status) && !backup.deleting && isCurrentCopy(input, backup))
     .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo)),
 );
 
 /** The stored backups without a known problem. */
 export const goodBackups = (input: PlannerInput): readonly BackupRequest[] =>
   storedBackups(input).filter(({ status }) => status.problem === undefined);
+
+/** Those, and the continuations without one. */
+export const startingPoints = (input: PlannerInput): readonly BackupRequest[] =>
+  allStoredBackups(input).filter(
+    (backup) => !isEarlier(input, backup) && backup.status.problem === undefined,
+  );
 
 /** Oplog is saved only to the main storage. */
 export const mainBackups = (input: PlannerInput): readonly BackupRequest[] =>
@@ -283,7 +315,7 @@ export function withResult(state: State, uid: string, status: Partial<BackupStat
 export const finishedBackups = (input: PlannerInput): readonly BackupRequest[] =>
   backupsOf(input)
     .filter(({ status, deleting }) => !isUnfinished(status) && status.state !== 'Cancelled' && !deleting)
-    .filter((backup) => !isEarlier(input, backup))
+    .filter((backup) => isCurrentCopy(input, backup))
     .sort((a, b) => timeOf(a.status.finishedAt) - timeOf(b.status.finishedAt));
 
 /** An unscheduled backup of the same type on the same storage counts as a run, so that a failed run can be repeated. */

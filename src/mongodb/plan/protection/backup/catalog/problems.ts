@@ -23,6 +23,7 @@ import {
   isSnapshot,
   isUnfinished,
   needsBase,
+  startingPoints,
   storageNameOf,
   storageOf,
   unfinishedBackups,
@@ -78,7 +79,7 @@ function newBackup(
 
 function noBackup(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state } = input;
-  if (desired.deleting !== null || goodBackups(input).length > 0) return [];
+  if (desired.deleting !== null || startingPoints(input).length > 0) return [];
   // The advice to take a backup would come before the restore of the data.
   if (isDataMissing(state) || state.searchesOwnData || awaitsClone(state) || awaitsCutover(state)) return [];
   const isScheduled = desired.backup?.pitr || desired.backup?.schedules.length;

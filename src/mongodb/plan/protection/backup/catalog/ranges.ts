@@ -14,7 +14,14 @@ import type { ListedRanges } from '../method.ts';
 import { oplogMethodOf } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest, BackupStatus } from '../types.ts';
-import { allStoredBackups, goodBackups, hasArchive, isEarlier, storageOf } from './backups.ts';
+import {
+  allStoredBackups,
+  goodBackups,
+  hasArchive,
+  isEarlier,
+  startingPoints,
+  storageOf,
+} from './backups.ts';
 import { hasOnlyOplog, withOtherArchives } from './otherArchives.ts';
 import { wasLeftByOutdatedData } from './outdatedData.ts';
 import { failedReplayAfter, hasFailedProof, unrestorable } from './proofs.ts';
@@ -167,7 +174,7 @@ const REPORTED_FOR: Millis = 2 * MINUTE;
 
 /** The newest backup may have no oplog yet, so the one before it counts too. */
 const newestRanges = (input: PlannerInput): readonly RangeEnd[] =>
-  goodBackups(input)
+  startingPoints(input)
     .slice(-2)
     .map((backup) => rangeEndOf(input, backup));
 

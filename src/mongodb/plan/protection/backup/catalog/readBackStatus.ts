@@ -7,7 +7,7 @@ import type { ProblemDraft } from '../../../core/problems.ts';
 import { millisOf } from '../desired.ts';
 import { destinationNames } from '../destinations.ts';
 import type { BackupRequest, ReadBackProgress } from '../types.ts';
-import { backupsOf, isEarlier, storageObstacle, wasCompleted } from './backups.ts';
+import { backupsOf, isCurrentCopy, storageObstacle, wasCompleted } from './backups.ts';
 import { progressOf } from './readBack.ts';
 import { timeText } from './restorePoints.ts';
 
@@ -17,7 +17,10 @@ const NAMED = 5;
 function snapshotsByStorage(input: PlannerInput): readonly (readonly [string, readonly BackupRequest[]])[] {
   const snapshots = (input.desired.backup === undefined ? [] : backupsOf(input)).filter(
     (backup) =>
-      backup.status.snapshot && wasCompleted(backup.status) && !backup.deleting && !isEarlier(input, backup),
+      backup.status.snapshot &&
+      wasCompleted(backup.status) &&
+      !backup.deleting &&
+      isCurrentCopy(input, backup),
   );
   return [...Map.groupBy(snapshots, ({ status }) => status.storage ?? '')];
 }

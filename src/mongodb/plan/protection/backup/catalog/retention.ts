@@ -4,6 +4,7 @@
  */
 
 import { DAY, type Millis } from '../../../../../base/units.ts';
+import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import { type PlannerInput, perInput } from '../../../core/planner.ts';
 import { isAutomatic, millisOf } from '../desired.ts';
 import { type Destination, destinationsOf } from '../destinations.ts';
@@ -15,6 +16,7 @@ import {
   failedRuns,
   goodBackups,
   hasArchive,
+  isContinuation,
   isEarlier,
   storedBackups,
   wasChecked,
@@ -114,8 +116,23 @@ export const safeguardsOf = perInput((input): Safeguards => {
   return { confirmed, held };
 });
 
+/** The earliest time of the archive that must stay restorable. */
+export const earliestRestore = (input: PlannerInput, { confirmed, held }: Safeguards): Millis =>
+  Math.min(
+    recoveryWindow(input, confirmed)?.start ?? 0,
+    ...held.flatMap((backup) =>
+      backup && hasArchive(backup) && !isEarlier(input, backup) ? timeOf(backup.status.restoreTo) : [],
+    ),
+  );
+
+/** Until a destination has its continuation, it is not known which snapshot and oplog that needs. */
+export const awaitsContinuation = ({ state, desired }: PlannerInput): boolean =>
+  backupState(state).origin?.pending.includes(desired.backup?.storage ?? '') === true;
+
 export const expiredBackups = (input: PlannerInput): readonly BackupRequest[] =>
-  destinationsOf(input).flatMap((each) => expiredOn(each, safeguardsOf(each)));
+  destinationsOf(input).flatMap((each) =>
+    awaitsContinuation(each) ? [] : expiredOn(each, safeguardsOf(each)),
+  );
 
 /** `input` is that of one destination. */
 export function expiredOn(input: PlannerInput, { confirmed, held }: Safeguards): readonly BackupRequest[] {
@@ -126,7 +143,13 @@ export function expiredOn(input: PlannerInput, { confirmed, held }: Safeguards):
   );
   const start = windowStart(input, confirmed);
   const window = recoveryWindow(input, confirmed);
+  const continuations = live.filter(isContinuation);
   const expired = new Set([
+    ...continuations.filter(
+      (backup) =>
+        !isEarlier(input, backup) &&
+        timeOf(backup.status.restoreTo) < earliestRestore(input, { confirmed, held }),
+    ),
     ...live.filter((backup) => expiryOf(backup) <= input.now),
     ...live.filter(({ name }) =>
       input.state.restore?.kept?.some((kept) => kept.expired && kept.backup === name),
@@ -152,6 +175,9 @@ export function expiredOn(input: PlannerInput, { confirmed, held }: Safeguards):
     ...held,
     ...[goodBackups(input), completedBackups(input)].map(provenPredecessor),
     ...failedRuns(input),
+    ...live.filter(({ status }) =>
+      continuations.some((each) => each.status.continues?.snapshot === storedNameOf(status)),
+    ),
     ...(window?.needed ?? []),
   ]);
   return [...expired].filter((backup) => !kept.has(backup));

@@ -30,7 +30,7 @@ import {
   hasArchive,
   hasBase,
   hasUnrepairedDamage,
-  isEarlier,
+  isCurrentCopy,
   needsBase,
   storageOf,
   unfinishedBackups,
@@ -53,7 +53,11 @@ export function scheduleOfName(desired: Desired, name: string): string | undefin
 }
 
 /** A DNS label, the same for every attempt to create one run's Backup. */
-function backupName({ desired }: PlannerInput, schedule: string, time: Millis): string {
+export function backupName(
+  { desired }: Pick<PlannerInput, 'desired'>,
+  schedule: string,
+  time: Millis,
+): string {
   const stem = `${desired.name}-${schedule}`.replace(/[^a-z0-9]+/g, '-').slice(0, 42);
   const stamp = formatMoment(time).replace(/[-:Z]/g, '').replace('T', '-');
   return `${stem}-${stamp}${scheduleSuffix(desired.uid, schedule)}`;
@@ -199,7 +203,7 @@ function hasDamagedSnapshot(input: PlannerInput): boolean {
   const { storage } = input.desired.backup ?? {};
   if (storage === undefined || !isContinuous(input)) return false;
   const newest = backupsOf(input)
-    .filter((backup) => hasArchive(backup) && !isEarlier(input, backup) && !backup.deleting)
+    .filter((backup) => hasArchive(backup) && isCurrentCopy(input, backup) && !backup.deleting)
     .findLast(({ status }) => wasCompleted(status) && status.storage === storage)?.status;
   if (newest === undefined) return false;
   const isDamaged = newest.problem !== undefined && newest.problem.reason !== 'Inconsistent';

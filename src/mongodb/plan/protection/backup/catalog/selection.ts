@@ -121,6 +121,8 @@ export function selectBackup(
         status.state === 'Succeeded' && status.phase !== 'Deleting' && status.source?.name === database,
     )
     .filter(({ name }) => backup === undefined || name === backup)
+    // Without its oplog, a continuation has only the data of an earlier restore.
+    .filter(({ status }) => status.continues === undefined || latest || (backup ?? time) !== undefined)
     .map((each) => continuedBy(damaged, each))
     .sort(latest ? byReach : (a, b) => dataTimeOf(a) - dataTimeOf(b));
   const own = named.filter(({ status }) => status.source?.uid === uid);

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { sharded } from '../../../../../../test/support/plan/fixtures.ts';
-import { snapshotBackup } from '../../../../../backup/snapshots/metadata.ts';
 import { HOUR, MINUTE } from '../../../../../base/units.ts';
+import { snapshotBackup } from '../../../../../protocol/backupInfo.ts';
 import type { BackupJobReport } from '../../../../../protocol/backups.ts';
 import type { SnapshotMetadata } from '../../../../../protocol/snapshot.ts';
 import { sentJobs } from '../../../core/activity/backup.ts';

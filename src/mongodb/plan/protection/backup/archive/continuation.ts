@@ -1,0 +1,165 @@
+/** After a restore or an undo, records on each destination where the data came from. New writes then need no new snapshot. */
+
+import { timestampOf } from '../../../../../base/oplogPosition.ts';
+import { type Millis, SECOND } from '../../../../../base/units.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
+import {
+  type Continuation,
+  continuationName,
+  endOfSpan,
+  type HistoryLink,
+  isArchived,
+  isSameHistory,
+  type OplogSpan,
+  pointOfEntry,
+} from '../../../../../protocol/continuation.ts';
+import {
+  partOfSet,
+  type SnapshotMetadata,
+  type SnapshotPart,
+  type SnapshotSource,
+} from '../../../../../protocol/snapshot.ts';
+import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
+import { viewsOfSet } from '../../../core/cluster.ts';
+import type { StepOf } from '../../../core/decisions.ts';
+import type { State } from '../../../core/inputs/state.ts';
+import { primaryOf } from '../../../core/interpret.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { retryOf } from '../../../core/state.ts';
+import { BACKGROUND_STEP, type StepTable } from '../../../core/stepDefinition.ts';
+import { hasBase, storageObstacle } from '../catalog/backups.ts';
+import { destinationFor, destinationNames } from '../destinations.ts';
+import { backedUpSets, backupState, isContinuous, withBackup } from '../state.ts';
+import type { BackupStep, DataOrigin } from '../types.ts';
+
+/** `spec.schedule` of a continuation. */
+export const RESTORE_SCHEDULE = '@restore';
+
+/** Retention waits for the record, so a storage that has a new snapshot gets only this many attempts. */
+const ATTEMPTS = 10;
+
+export function continuationSteps(input: PlannerInput): readonly BackupStep[] {
+  const { origin } = backupState(input.state);
+  const { earlierData } = input.state;
+  // The search for earlier data can still change the directory.
+  if (!origin?.pending.length || (earlierData && earlierData.missing === undefined)) return [];
+  const primaries = backedUpSets(input).map(({ name }) => primaryOf(viewsOfSet(input, name))?.member.name);
+  if (!primaries.every((name) => name !== undefined)) return [];
+  return origin.pending
+    .filter((storage) => storageObstacle(input, storage) === null)
+    .map((storage) => ({ kind: 'recordContinuation', storage, primaries }));
+}
+
+function withoutPending(state: State, storage: string, obstacle?: string): State {
+  const { origin } = backupState(state);
+  if (origin === undefined) return state;
+  const pending = origin.pending.filter((name) => name !== storage);
+  return withBackup(state, { origin: { ...origin, pending, ...(obstacle && { obstacle }) } });
+}
+
+/** Gives up the records that are no longer wanted, or that keep failing. */
+export function trackOrigin(input: PlannerInput): State {
+  const { state } = input;
+  const { origin } = backupState(state);
+  if (origin === undefined) return state;
+  if (origin.epoch !== state.restore?.epoch || !isContinuous(input))
+    return withBackup(state, { origin: undefined });
+  const keepsFailing = (storage: string): boolean =>
+    (retryOf(state, 'recordContinuation', storage)?.failures ?? 0) >= ATTEMPTS &&
+    hasBase(destinationFor(input, storage));
+  return origin.pending
+    .filter((storage) => !destinationNames(input).includes(storage) || keepsFailing(storage))
+    .reduce((next, storage) => withoutPending(next, storage), state);
+}
+
+export const CONTINUATION_STEPS: StepTable<StepOf<'recordContinuation'>> = {
+  recordContinuation: {
+    ...BACKGROUND_STEP,
+    target: ({ storage }) => storage,
+    onSuccess: (state, { storage }, { obstacle }) => withoutPending(state, storage, obstacle),
+  },
+};
+
+export interface ContinuationInput {
+  readonly origin: DataOrigin;
+  /** The listing of the origin's directory, without the backups that are known to be unusable. */
+  readonly listed: StoredBackups | undefined;
+  /** By replica set. */
+  readonly links: ReadonlyMap<string, HistoryLink>;
+  /** The database's own directory. */
+  readonly prefix: string;
+  readonly source: Pick<SnapshotSource, 'uid' | 'origin'>;
+  readonly now: Millis;
+}
+
+export const directoryNameOf = (prefix: string): string => prefix.slice(prefix.lastIndexOf('/') + 1);
+
+/** Null unless the archive leads from this snapshot or continuation to the data of each replica set. */
+function continuationFrom(
+  { snapshot: base, restoreTo }: BackupInfo,
+  { origin, listed, links, prefix }: ContinuationInput,
+): Continuation | null {
+  if (!base?.source.continuous || (base.cluster?.parts.length ?? 1) !== links.size) return null;
+  const relocated = <T extends object>({
+    directory = directoryNameOf(origin.prefix),
+    ...fields
+  }: T & { directory?: string }) => ({
+    ...fields,
+    ...(directory !== directoryNameOf(prefix) && { directory }),
+  });
+  const spans: Record<string, readonly OplogSpan[]> = {};
+  for (const [archive, { last, bridge }] of links) {
+    const after = partOfSet(base, archive)?.lastWrite;
+    if (after === undefined || !isSameHistory(after, last)) return null;
+    const span = { archive, after, last, ...(origin.cut && { cut: origin.cut }) };
+    const end = timestampOf(endOfSpan(span));
+    if (
+      end <= timestampOf(pointOfEntry(after)) ||
+      end < timestampOf({ time: restoreTo }) ||
+      !isArchived(span, listed)
+    )
+      return null;
+    spans[archive] = [
+      ...[...(base.continues?.spans[archive] ?? []), span].map(relocated),
+      ...(bridge ? [bridge] : []),
+    ];
+  }
+  return { ...relocated(base.continues ?? { snapshot: base.name, snapshotTime: restoreTo }), spans };
+}
+
+/** No restic snapshot has this id, so an older release neither lists a continuation nor deletes the files that it names. */
+const NO_FILES = { id: '0'.repeat(64), addedBytes: 0, lockedMillis: 0 } as const;
+
+/** Prefers the backup that was restored, and then the newest. Null if none leads to the data. */
+export function continuationMetadata(input: ContinuationInput): SnapshotMetadata | null {
+  const { origin, listed, links, source, now } = input;
+  const isRestored = ({ name }: BackupInfo): number => Number(name === origin.backup);
+  const bases = (listed?.backups ?? [])
+    .filter(({ problem }) => problem === undefined)
+    .toSorted((a, b) => isRestored(b) - isRestored(a) || b.restoreTo - a.restoreTo);
+  const withoutFiles = <T extends SnapshotPart | SnapshotMetadata>(files: T): T => ({
+    ...files,
+    ...NO_FILES,
+    lastWrite: links.get(files.replicaSet)?.first,
+  });
+  for (const base of bases) {
+    const [{ snapshot, settings }, continues] = [base, continuationFrom(base, input)];
+    if (continues === null || snapshot === undefined) continue;
+    const cluster = snapshot.cluster && {
+      restoreTo: (Math.max(...[...links.values()].map(({ first }) => first.seconds)) + 1) * SECOND,
+      parts: snapshot.cluster.parts.map((part) => ({ ...withoutFiles(part), oplogId: NO_FILES.id })),
+    };
+    return {
+      ...withoutFiles(snapshot),
+      name: continuationName(origin.epoch),
+      source: { ...snapshot.source, ...source },
+      ...(settings && { settings }),
+      ...(cluster && { cluster }),
+      startedAt: now,
+      finishedAt: now,
+      capturedAt: now,
+      continues,
+    };
+  }
+  return null;
+}

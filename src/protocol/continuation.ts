@@ -1,0 +1,94 @@
+/**
+ * A continuation stands for the data with which a database began after a restore or an undo. It is stored and listed like a
+ * snapshot, but has no files of its own: it names an earlier snapshot, and the archived oplog that leads from there. See decision 54.
+ */
+
+import { z } from 'zod';
+import { equalValues } from '../base/equal.ts';
+import { type RestorePoint, timestampOf } from '../base/oplogPosition.ts';
+import { SECOND } from '../base/units.ts';
+import { isLaterHistory } from './dataDirectory.ts';
+import { type CheckedRanges, type OplogRange, type OpTime, opTime } from './oplogRanges.ts';
+import { list, number, object, record, secretText, text } from './schema.ts';
+import { storage } from './storage.ts';
+
+const NAME_PREFIX = 'snapshot-continuation-';
+
+export const continuationName = (epoch: number): string => `${NAME_PREFIX}${epoch}`;
+
+export const isContinuationName = (name = ''): boolean => name.startsWith(NAME_PREFIX);
+
+const directoryName = text.regex(/^\w[\w.-]*$/);
+
+/** Consecutive entries of one archive. */
+const oplogSpan = object({
+  /** Beside the continuation's own directory. Absent: that directory. */
+  directory: directoryName.exactOptional(),
+  /** The name under which the entries are archived. */
+  archive: text.regex(/^[^/]+$/),
+  after: opTime,
+  last: opTime,
+  /** A sharded cluster was restored to this point. Only the outcomes of its open transactions follow, up to `last`. */
+  cut: object({ time: number, increment: z.int().exactOptional() }).exactOptional(),
+});
+export type OplogSpan = z.output<typeof oplogSpan>;
+
+export const continuation = object({
+  /** The name of the snapshot that has the files, and its time. */
+  snapshot: text.regex(/^snapshot-[\w-]+$/),
+  snapshotTime: number,
+  /** As in `OplogSpan`. */
+  directory: directoryName.exactOptional(),
+  /** For each replica set, in the order of the replay. */
+  spans: record(list(oplogSpan)),
+});
+export type Continuation = z.output<typeof continuation>;
+
+/** How a replica set's current history follows the previous one. */
+export const historyLink = object({
+  /** The last archived entry of the previous history that the data has. */
+  last: opTime,
+  /** The entries from there to the current history, if any of them is a write. */
+  bridge: oplogSpan.exactOptional(),
+  /** The first entry of the current history, which is the no-op of an election. */
+  first: opTime,
+});
+export type HistoryLink = z.output<typeof historyLink>;
+
+/** The command `linkHistory` archives the bridge. It reports a `link`, or the `obstacle` for which there is none. */
+export const linkHistoryFields = {
+  /** The database's own directory. */
+  storage,
+  password: secretText,
+  /** After an undo or a rollback: the directory with the archive of the data that has returned. */
+  returnsTo: directoryName.exactOptional(),
+};
+
+export const pointOfEntry = ({ seconds, increment }: OpTime): RestorePoint => ({
+  time: seconds * SECOND,
+  increment,
+});
+
+/** The point before which a replay reads the span. */
+export const endOfSpan = ({ last, cut }: OplogSpan): RestorePoint =>
+  cut ?? pointOfEntry({ ...last, increment: last.increment + 1 });
+
+export const isSameHistory = (a: OpTime, b: OpTime): boolean =>
+  !isLaterHistory(a.term, b.term) && !isLaterHistory(b.term, a.term);
+
+/** False if the snapshot or continuation before the span already has all of its entries. */
+export const needsArchive = (span: OplogSpan): boolean => !equalValues(span.after, span.last);
+
+/** Whether one of the archive's ranges has the whole span. */
+export function isArchived(span: OplogSpan, { archiveRanges }: Partial<CheckedRanges> = {}): boolean {
+  const [from, until] = [pointOfEntry(span.after), endOfSpan(span)];
+  const hasSpan = ({ start, first, limit }: OplogRange): boolean =>
+    first !== undefined &&
+    limit !== undefined &&
+    first.term <= span.after.term &&
+    span.last.term <= limit.term &&
+    start <= from.time &&
+    timestampOf(pointOfEntry(first)) <= timestampOf(from) &&
+    timestampOf(until) <= timestampOf(pointOfEntry(limit));
+  return !needsArchive(span) || archiveRanges?.[span.archive]?.some(hasSpan) === true;
+}

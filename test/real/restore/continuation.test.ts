@@ -1,0 +1,129 @@
+// @module-tag archive
+// @module-tag restore
+// @module-tag sharding
+/** Restores, an undo and recoveries that follow each other while no further snapshot succeeds. */
+
+import { expect, onTestFinished, test } from 'vitest';
+import { MINUTE } from '../../../src/base/units.ts';
+import type { Backup } from '../../../src/model/kinds/backup.ts';
+import { differences } from '../../../src/selftest/state.ts';
+import { Workload } from '../../../src/selftest/workload.ts';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { Backups } from '../../support/backups.ts';
+import { SEED, stateOf } from '../../support/comparison/restores.ts';
+import { Database } from '../../support/database.ts';
+import { MONGODB } from '../../support/mongodb.ts';
+import { insert, range } from '../../support/restores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
+import { resticProcesses } from '../../support/snapshots.ts';
+import { kill } from '../../support/stack.ts';
+
+const SHAPES = {
+  'three members': { type: 'ReplicaSet', members: 3 },
+  shards: {
+    type: 'ShardedCluster',
+    shardCount: 2,
+    mongodsPerShardCount: 1,
+    configServerCount: 1,
+    mongosCount: 1,
+  },
+};
+const SPEC = {
+  version: MONGODB,
+  maintenance: { interruption: 'Allowed' },
+  dataSource: { storage: 'disk', optional: true },
+  ...windowPolicy('disk', { proof: { enabled: false } }),
+};
+
+async function hashesOf(db: Database) {
+  const login = await db.login('backup');
+  const primaries = await db.members({ state: 'PRIMARY' });
+  return Promise.all(
+    primaries.map(async (each) => (await db.commandOn(each, { dbHash: 1 }, login, 'live'))['md5']),
+  );
+}
+
+test.each(Object.entries(SHAPES))(
+  'with %s, each time has the data of its own history',
+  { timeout: 30 * MINUTE },
+  async (_, shape) => {
+    const stack = await startWithoutPbm();
+    onTestFinished(() => stack.stop());
+    const db = await Database.create(stack, 'shop', { ...shape, ...SPEC });
+    const isSharded = shape.type === 'ShardedCluster';
+    if (isSharded)
+      await db.withClient(
+        (client) => client.db('admin').command({ shardCollection: 'live.writes', key: { _id: 'hashed' } }),
+        'backup',
+      );
+    const snapshot = await nextBackup(db);
+    const killer = setInterval(() => resticProcesses(stack, '--tag=').map((pid) => kill(pid)), 100);
+    onTestFinished(() => clearInterval(killer));
+
+    let rounds = 0;
+    /** Writes, and waits until a time after those writes is offered. */
+    async function work() {
+      const moment = await db.withClient(async (client) => {
+        const workload = new Workload(client, SEED + ++rounds, undefined, rounds * 1_000_000);
+        if (!isSharded && rounds < 3) await workload.round();
+        const rows = range(20).map((n) => ({ n }));
+        await client.withSession((session) =>
+          session.withTransaction(() => client.db('live').collection('writes').insertMany(rows, { session })),
+        );
+        return workload.moment();
+      }, 'backup');
+      await new Backups(db).untilArchived(({ restorable }) => restorable.some(({ to }) => to >= moment.time));
+      return { ...moment, hashes: await hashesOf(db), count: await db.countWrites() };
+    }
+    async function expectData({ state, hashes }: Awaited<ReturnType<typeof work>>) {
+      await db.ready();
+      expect(differences(state, await stateOf(db))).toEqual([]);
+      expect(await hashesOf(db)).toEqual(hashes);
+    }
+    async function restoreTo(moment: Awaited<ReturnType<typeof work>>, name: string) {
+      await insert(db, 'live.mistakes', [rounds]);
+      await stack.run('restore', 'create', 'shop', '--time', moment.time, '--name', name, '--yes');
+      await expectData(moment);
+    }
+
+    await restoreTo(await work(), 'first');
+    await restoreTo(await work(), 'second');
+    const undone = await work();
+    // A new client can write to the returned data before its term is raised.
+    let isUndoing = true;
+    const writing = (async () => {
+      for (let id = 0; isUndoing; id++) await insert(db, 'live.meanwhile', [id]).catch(() => {});
+    })();
+    await stack.run('restore', 'undo', 'second', '--yes').finally(() => (isUndoing = false));
+    await writing;
+    await db.ready();
+    await restoreTo(await work(), 'third');
+
+    await stack.run(
+      'restore',
+      'create',
+      'shop',
+      '--time',
+      undone.time,
+      '--collection',
+      'live.writes',
+      '--as',
+      'other.copy',
+      '--yes',
+    );
+    expect(
+      await db.withClient((client) => client.db('other').collection('copy').countDocuments(), 'backup'),
+    ).toBe(undone.count);
+
+    for (const _ of range(2)) {
+      const last = await work();
+      await stack.run('delete', 'mongodb', 'shop', '--keep-backups', '--yes');
+      await stack.untilGone('shop');
+      await db.apply({});
+      await expectData(last);
+    }
+    const { items } = await stack.server.api.request<{ items: Backup[] }>('GET', '/api/v1/namespaces/default/backups');
+    const withFiles = items.filter(({ status }) => status?.snapshot && !status.continues);
+    expect(withFiles.map(({ metadata }) => metadata.name)).toEqual([snapshot]);
+  },
+);
