@@ -80,6 +80,7 @@ const LIMITATIONS = {
   partialSnapshots: 'measure or select the files of collections',
   copyGuard: "pace a collection restore, or check the other members' disks for it",
   onlineSnapshots: 'take online snapshots',
+  /** Includes comparing a volume with the storage before the member starts. */
   continuations: 'continue the archive across a restore',
   proofs: 'prove snapshots',
   readBack: 'read stored backups back',

@@ -8,6 +8,7 @@ import { TLS_MODES } from '../model/kinds/security.ts';
 import { CLUSTER_AUTH_MODES } from '../model/mongodb/clusterAuth.ts';
 import { backupCommands, backupDatabaseCommands } from './backups.ts';
 import { compactionCommands } from './compaction.ts';
+import { comparisonCommands } from './comparison.ts';
 import { linkHistoryFields } from './continuation.ts';
 import { databaseSettingsCommands } from './databaseSettings.ts';
 import { dataCheckCommands } from './dataCheck.ts';
@@ -231,6 +232,7 @@ export const memberCommand = union('kind', {
   ...expiryCommands,
   startMove: shardRemovalCommands.startMove,
   ...dataDirectoryCommands,
+  ...comparisonCommands,
   ...recoveryCommands,
   setTtls: setTtlsFields,
   ...migrationCommands,

@@ -23,16 +23,18 @@ export const applyPassword = (stack: Stack, password = PASSWORD): Promise<unknow
     stringData: { password },
   });
 
-function belongsTo(stack: Stack, pid: number): boolean {
+function belongsTo(stack: Stack | string, pid: number): boolean {
   try {
-    return readFileSync(`/proc/${pid}/environ`, 'utf8').includes(`RESTIC_CACHE_DIR=${stack.dir}/`);
+    return readFileSync(`/proc/${pid}/environ`, 'utf8').includes(
+      typeof stack === 'string' ? stack : `RESTIC_CACHE_DIR=${stack.dir}/`,
+    );
   } catch {
     return false;
   }
 }
 
-/** The stack's restic processes with an argument that begins with this text. */
-export const resticProcesses = (stack: Stack, argument = ''): readonly number[] =>
+/** The restic processes of a stack, or of the URL of a test's storage, with an argument that begins with this text. */
+export const resticProcesses = (stack: Stack | string, argument = ''): readonly number[] =>
   readdirSync('/proc')
     .map(Number)
     .filter((pid) => {

@@ -12,7 +12,7 @@ import { dataPathOf, killOrphans, withMongod } from './scratchMongod.ts';
 const STALL_LIMIT: Millis = 5 * MINUTE;
 
 interface OfflineEdit {
-  readonly member: MemberGoalConfig;
+  readonly member: Pick<MemberGoalConfig, 'version' | 'userConfig' | 'cacheGb'>;
   readonly mongod: string;
   readonly dataPath: string;
   /** For the socket, configuration and log of the temporary mongod. */

@@ -51,6 +51,7 @@ export class MemberCommands {
     if (isMigrationCommand(command)) return Promise.resolve(this.#parts.migration.run(command));
     if (isRepairCommand(command)) return this.#repair(command, options);
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);
+    if (command.kind === 'compareVolume') return data.compare(command);
     if (command.kind === 'setExpiry') return this.#setExpiry(command);
     if (command.kind === 'setTtls') return setTtls(liveDatabase(config, command.router), command);
     if (command.kind === 'compact')

@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError, BelayError } from '../../base/error.ts';
+import type { CompareVolumeCommand } from '../../protocol/comparison.ts';
 import type { DataFacts, DiscardDataCommand } from '../../protocol/dataDirectory.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
@@ -25,16 +26,19 @@ import { sameOwner } from '../core/host/inventory.ts';
 import { preserveData } from '../core/host/preserved.ts';
 import { STOP_POLL, STOP_TIMEOUT } from '../core/limits.ts';
 import { signal } from '../core/process/launch.ts';
+import { VolumeComparison } from '../features/backup/comparison/volumeComparison.ts';
 import { editOffline } from '../jobs/offlineEdit.ts';
 import type { MemberContext } from './context.ts';
 
 export class MemberData {
   facts: DataFacts = { epoch: 0, directory: 0, generation: 0, setAside: [] };
   readonly #context: MemberContext;
+  readonly #comparison: VolumeComparison;
   #askingPeers = false;
 
   constructor(context: MemberContext) {
     this.#context = context;
+    this.#comparison = new VolumeComparison(context.jobs);
   }
 
   refresh(): void {
@@ -52,6 +56,7 @@ export class MemberData {
 
   /** Call before every start, with mongod stopped, and before a switch also the backup methods. */
   async prepare(config: MemberGoalConfig, mongod: string): Promise<void> {
+    await this.#comparison.stop();
     const { inventory, clock } = this.#context;
     const [service, goal] = [this.#context.service(), config.data];
     if (service === null || goal === undefined) return;
@@ -84,6 +89,21 @@ export class MemberData {
     await jobs.run('disabling passwords', disable).catch((error) => {
       jobs.signal.throwIfAborted();
       log.warn('cannot disable replaced passwords before the start', { error: asBelayError(error).message });
+    });
+  }
+
+  compare(command: CompareVolumeCommand): Promise<CommandOutcome> {
+    const { inventory, executables, paths, service, pid } = this.#context;
+    return this.#comparison.poll(command, async () => {
+      const { version, volumeId = '' } = service() ?? {};
+      if (!version || pid() !== null) throw new Error('the member is not deployed, or is running');
+      const mongod = await executables.find('mongod', version);
+      return {
+        mongod,
+        version,
+        dataPath: inventory.dataPath(volumeId),
+        directory: join(paths.folder, 'comparison'),
+      };
     });
   }
 

@@ -32,8 +32,12 @@ export function protectionOf(status: Partial<MongoDBStatus> = {}): Protection {
   if (backup === undefined) return unprotected('backups are not configured');
   const ready = conditions.find(({ type }) => type === 'BackupReady');
   if (ready && isProblem(ready) && !STARTING.includes(ready.reason)) return unprotected(ready.message);
-  if (backup.lastSuccessful === undefined) return unprotected('it has no usable backup');
-  const times = [backup.lastSuccessful.restoreTo, ...backup.restorable.map(({ to }) => to)];
-  const until = times.reduce((latest, time) => (Date.parse(time) > Date.parse(latest) ? time : latest));
+  const withoutBase = status.problems?.find(({ code }) => code === 'ArchiveWithoutBase');
+  // After a recovery, a continuation can be the only backup.
+  if (backup.lastSuccessful === undefined && backup.latestPosition === undefined)
+    return unprotected('it has no usable backup');
+  if (withoutBase !== undefined) return unprotected(withoutBase.message);
+  const times = [backup.lastSuccessful?.restoreTo ?? [], backup.restorable.map(({ to }) => to)].flat();
+  const until = times.toSorted((a, b) => Date.parse(a) - Date.parse(b)).at(-1) ?? null;
   return { ...evidenceOf(status), until };
 }

@@ -32,7 +32,7 @@ export function changeProblems(stored: Loose, after: Loose): Found {
   const [old, next] = [mapAt(before, 'spec'), mapAt(after, 'spec')];
   if (isWatched(before) || isWatched(after))
     return { ...found, problems: [...watchChangeProblems(before, next)] };
-  const mayChangeSource = mayStartAgain(before) || recoversOwnData(next);
+  const mayChangeSource = mayStartAgain(before) || awaitsDataSource(before) || recoversOwnData(next);
   checkImmutable(old, mayChangeSource ? { ...next, dataSource: undefined } : next, found.problems);
   checkShards(before, old, next, found.problems);
   checkShrinking(before, old, next, found.problems);
@@ -46,6 +46,8 @@ export function changeProblems(stored: Loose, after: Loose): Found {
   found.warnings.push(...laterFcvWarnings(before, after), ...migration.warnings);
   return found;
 }
+
+const awaitsDataSource = (before: Loose): boolean => valueAt(before, ['status', 'awaitsDataSource']) === true;
 
 /** Its Kubernetes resource was deleted, and perhaps its volumes too. */
 const mayStartAgain = (before: Loose): boolean =>
@@ -219,6 +221,11 @@ function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found
   if (was === undefined || is === undefined || was === is || resolveVersion(is).kind === 'refused') return;
   // No member exists while the stored version is still a series.
   if (resolveVersion(was).kind === 'series' || awaitsAdoption(before)) return;
+  if (
+    awaitsDataSource(before) &&
+    listAt(before, 'status', 'members').every((member) => textAt(member, 'stage') === 'planned')
+  )
+    return;
   // A backup member must follow any change of the owner's, if necessary by being replaced.
   if (isBackupsOnlySpec(old) && isBackupsOnlySpec(next)) return;
   const [from, to] = [seriesOf(was), seriesOf(is)];

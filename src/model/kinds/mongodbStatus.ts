@@ -380,6 +380,19 @@ export const mongodbStatusSchema = z.strictObject({
     })
     .optional()
     .describe('Progress of the removal of shards.'),
+  awaitsDataSource: z
+    .boolean()
+    .optional()
+    .describe(
+      'The database has never served, and no restore is under way, so spec.dataSource can be changed.',
+    ),
+  emptyStart: z
+    .strictObject({
+      at: timestampText().describe('Time of the first search.'),
+      searched: z.array(z.string()).describe('The places that had no earlier data.'),
+    })
+    .optional()
+    .describe('Present if the database began without data, and Belay found no earlier backups of it.'),
   expiryPaused: z
     .boolean()
     .optional()

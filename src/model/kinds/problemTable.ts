@@ -110,7 +110,7 @@ const BLOCKS = group({ source: 'Blocked', category: 'Changes', severity: 'warnin
   CannotRemoveShard: 'Data cannot leave a shard.',
   ConfigurationConflict: 'Another tool changed the members during an adoption.',
   CredentialRepairRequired: 'The password of userAdmin was changed outside Belay.',
-  DataSourceUnavailable: 'A new database cannot read or restore its own latest data, so it does not start.',
+  DataSourceUnavailable: 'A new database cannot read or restore its own latest data, or its volumes lack that data, so it does not start.',
   DiskFull: 'A full disk holds up a member or a step.',
   ExposureUnavailable: 'A public route or horizon cannot be set up.',
   FcvTooOld: 'An upgrade needs a higher feature compatibility version.',

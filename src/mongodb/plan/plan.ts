@@ -53,6 +53,7 @@ import { planBackups } from './protection/backup/plan.ts';
 import { planOmittedTtls } from './protection/collectionRestore/omittedTtls.ts';
 import { planCollectionRestores } from './protection/collectionRestore/progress.ts';
 import { planProofs } from './protection/proof/progress.ts';
+import { planKeptVolumes } from './protection/recovery/keptVolumes.ts';
 import { planOwnData } from './protection/recovery/ownData.ts';
 import { planRehearsals } from './protection/rehearsal/progress.ts';
 import { planDataDirectories, planExpiry } from './protection/restore/dataSteps.ts';
@@ -124,6 +125,7 @@ const START_MEMBERS: readonly Planner[] = [
   planOtherPort,
   planDeploy,
   planSuppliedCertificates,
+  planKeptVolumes,
   planFirstPublish,
   planSeeding,
   planRepairsDuringBootstrap,

@@ -26,6 +26,7 @@ import { BACKUP_STEPS } from './protection/backup/steps.ts';
 import { OMITTED_TTL_STEPS } from './protection/collectionRestore/omittedTtls.ts';
 import { COLLECTION_RESTORE_STEPS } from './protection/collectionRestore/progress.ts';
 import { PROOF_STEPS } from './protection/proof/progress.ts';
+import { KEPT_VOLUME_STEPS } from './protection/recovery/keptVolumes.ts';
 import { OWN_DATA_STEPS } from './protection/recovery/ownData.ts';
 import { REHEARSAL_STEPS } from './protection/rehearsal/progress.ts';
 import { RESTORE_STEPS } from './protection/restore/steps.ts';
@@ -51,6 +52,7 @@ export const STEPS: StepTable<Step> = {
   ...COLLECTION_RESTORE_STEPS,
   ...OMITTED_TTL_STEPS,
   ...OWN_DATA_STEPS,
+  ...KEPT_VOLUME_STEPS,
   ...PROOF_STEPS,
   ...REHEARSAL_STEPS,
   ...REMOVAL_STEPS,

@@ -36,6 +36,7 @@ import { updatePatch } from './patches/update.ts';
 import { updateBackups } from './protection/backup/update.ts';
 import { trackCollectionRestores } from './protection/collectionRestore/progress.ts';
 import { trackProofs } from './protection/proof/progress.ts';
+import { trackKeptVolumes } from './protection/recovery/keptVolumes.ts';
 import { trackOwnData } from './protection/recovery/ownData.ts';
 import { trackRehearsals } from './protection/rehearsal/progress.ts';
 import { trackRestores } from './protection/restore/progress.ts';
@@ -84,6 +85,7 @@ const UPDATES: readonly StateUpdate[] = [
   updateClusterAuth,
   updateGoal,
   trackResume,
+  trackKeptVolumes,
   trackBalancer,
   updateScramSha1,
   transferUsers,

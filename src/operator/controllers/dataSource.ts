@@ -1,5 +1,6 @@
 /** Finds the backup that `spec.dataSource.storage` asks for, before any pod is created. */
 
+import { hash } from 'node:crypto';
 import type { Input } from '../../api/client.ts';
 import type { OpsManager } from '../../api/opsManager.ts';
 import { recoversOwnData } from '../../model/kinds/dataSource.ts';
@@ -16,7 +17,7 @@ import { publishStorage } from './backups.ts';
 import { outrunsBackup } from './references.ts';
 import type { Scope } from './scope.ts';
 
-/** Replaces the field by the Backup and time that it selects. It chooses each time that the resource is created without claims. */
+/** Replaces the field by the Backup and time that it selects. It chooses each time that the resource is created without claims, and after an edit until it has served. */
 export async function resolveDataSource(
   scope: Scope,
   project: Project,
@@ -32,7 +33,12 @@ export async function resolveDataSource(
   if (!hasStorageSource(database.spec)) return database;
   const wanted = { database: database.name, ...mapAt(database.spec, 'dataSource') };
   const published = recoversOwnData(config.belay?.spec) ? undefined : config.belay?.spec?.dataSource;
-  const dataSource = isNew ? await choose(scope, project, wanted) : published;
+  const revision = hash('sha1', JSON.stringify(wanted));
+  const { runningGeneration, dataSourceRevision = revision } = mapAt(scope.resource.status);
+  const isEdited =
+    runningGeneration === undefined && (published === undefined || dataSourceRevision !== revision);
+  const dataSource = isNew || isEdited ? await choose(scope, project, wanted, isNew) : published;
+  scope.status['dataSourceRevision'] = revision;
   scope.status['dataSource'] = dataSource;
   const differs = ['backup', 'pointInTime', 'oplogPosition'].some(
     (field) => ![undefined, textAt(dataSource, field)].includes(textAt(database.spec, 'dataSource', field)),
@@ -41,7 +47,14 @@ export async function resolveDataSource(
     scope.warnings.push(
       'spec.dataSource: has no effect, because the database exists; to replace its data, create a Restore',
     );
-  return { ...database, spec: { ...database.spec, dataSource } };
+  // Without any source, a database that is still searching would start empty.
+  return {
+    ...database,
+    spec: {
+      ...database.spec,
+      dataSource: dataSource ?? (isEdited ? config.belay?.spec?.dataSource : undefined),
+    },
+  };
 }
 
 const lacksClaims = (scope: Scope): boolean =>
@@ -53,14 +66,14 @@ function awaitEarlierPods(scope: Scope): void {
     throw new Halt(pending('Waiting', 'Waiting for the pods of the deleted MongoDB to end'));
 }
 
-async function choose(scope: Scope, project: Project, wanted: Loose): Promise<unknown> {
-  awaitEarlierPods(scope);
+async function choose(scope: Scope, project: Project, wanted: Loose, isNew: boolean): Promise<unknown> {
+  if (isNew) awaitEarlierPods(scope);
   await publishStorage(scope, project, String(wanted['storage']));
   try {
     const body = wanted as Input<OpsManager['POST belay/dataSource']>['body'];
     const chosen = await scope
       .asLeader(project)
-      .belay('POST belay/dataSource', { query: { emptyVolumes: lacksClaims(scope) }, body });
+      .belay('POST belay/dataSource', { query: { emptyVolumes: isNew && lacksClaims(scope) }, body });
     return chosen.dataSource ?? undefined;
   } catch (error) {
     if (hasStatus(error, 409)) throw new Halt(pending('StorageNotReady', error.message));

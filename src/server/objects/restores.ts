@@ -81,7 +81,7 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   const awaitsData = desired.clone
     ? state.restore?.initialRestore !== 'proven'
     : state.searchesOwnData || awaitsClone(state);
-  if (awaitsData && holdOf(scene) === undefined)
+  if (awaitsData && holdOf(scene) === undefined && !(state.sourceChoices && spec.namespaces.length === 0))
     return refused('is still restoring its spec.dataSource; wait until it is Ready');
   const request = await requestOf(deps, key, spec);
   const collections = collectionRequest(state, request, spec);

@@ -136,7 +136,8 @@ export async function resolveDataSource(
   const { deps, project, audit, body: wanted } = call;
   const database = await databaseOf(deps.store, project);
   audit.changed = false;
-  if (database?.metadata.deletionTimestamp === null && call.query['emptyVolumes'] !== 'true')
+  const hasNoData = call.query['emptyVolumes'] === 'true' || database?.status?.awaitsDataSource;
+  if (database?.metadata.deletionTimestamp === null && !hasNoData)
     return { dataSource: namedSource(database.spec) ?? null };
   const entries = await contentsOf(deps, await storageNamed(call, wanted.storage), RESTORED_FOR, '');
   const chosen = selectInStorage(entries.map(candidateOf), wanted, project.namespace);

@@ -38,9 +38,13 @@ async function followRemedies(
   const tried = new Set<string>();
   for (const end = Date.now() + RECOVERY_LIMIT; !(await scenario.within(REMEDY_AFTER, holds)); ) {
     if (Date.now() > end) throw new Violation('Recovers', `${subject.name} did not become ${goal}`);
-    const command = [...(subject.status.remedies ?? []), ...scenario.alerts.remedies(subject.name)]
-      .flatMap(({ command, losesData }) => (losesData || command === undefined ? [] : command))
-      .find((text) => !tried.has(text) && !ONLY_READS.test(text));
+    const untried = (): string | undefined =>
+      [...(subject.status.remedies ?? []), ...scenario.alerts.remedies(subject.name)]
+        .flatMap(({ command, losesData }) => (losesData || command === undefined ? [] : command))
+        .find((text) => !tried.has(text) && !ONLY_READS.test(text));
+    // A member that keeps crashing has no remedy during each of its starts.
+    await scenario.within(REMEDY_AFTER / 4, () => holds() || untried() !== undefined);
+    const command = holds() ? undefined : untried();
     if (command === undefined) continue;
     tried.add(command);
     scenario.say(`following the remedy: ${command}`);

@@ -4,10 +4,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { windowPolicy } from '../../support/archive.ts';
+import type { MongoDBStatus } from '../../../src/model/kinds/mongodbStatus.ts';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { documentOf } from '../../support/backups.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { Database } from '../../support/database.ts';
+import { MONGODB_6, MONGODB_7 } from '../../support/mongodb.ts';
 import { resticEnvironment } from '../../support/restic.ts';
+import { contents, insert } from '../../support/restores.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
 import { Stack } from '../../support/stack.ts';
 
@@ -102,4 +105,26 @@ test('if the main storage has been replaced by an empty one, the data returns fr
   const stack = await install(`${directory}/new`, undefined, `${directory}/copy`);
   await expect.poll(() => orders.distinct('item'), { timeout: 300_000 }).toEqual(['rope']);
   await untilRestorable(stack, 'disk');
+});
+
+test('a database with two histories offers a restore of each, and starts with the chosen one', async () => {
+  const stack = await startWithoutPbm();
+  onTestFinished(() => stack.stop());
+  for (const id of [1, 2]) {
+    const earlier = await Database.create(stack, 'shop', { ...SPEC, dataSource: undefined });
+    await insert(earlier, 'shop.orders', [id]);
+    await untilRestorable(stack);
+    await earlier.delete();
+  }
+  const db = new Database(stack, 'shop', { ...SPEC, version: MONGODB_6 });
+  await db.apply({});
+  expect(await db.blocked('DataSourceUnavailable')).toContain('several databases had this name');
+  const { remedies = [] } = (await db.status()) as MongoDBStatus;
+  expect(remedies.map(({ action }) => action)).toEqual(['RestoreBackup', 'RestoreBackup']);
+  const choose = () => stack.run(...remedies[1]!.command!.split(' ').slice(1), '--yes');
+  await expect(choose()).rejects.toThrow('set spec.version to "7.0"');
+  await db.apply({ version: MONGODB_7 });
+  await choose();
+  await db.ready();
+  expect(await contents(db)).toEqual({ 'shop.orders': [1] });
 });

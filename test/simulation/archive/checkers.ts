@@ -1,49 +1,82 @@
-/** Compares what the storages hold, and what the status offers, with the replica set's ledger. */
-import { savedEntries } from '../../../src/agent/features/snapshotRestore/savedOplog.ts';
+import {
+  joinedEntries,
+  type Leg,
+  legsOf,
+  resolveSource,
+} from '../../../src/agent/features/snapshotRestore/continuation.ts';
+import { saved } from '../../../src/agent/features/snapshotRestore/savedOplog.ts';
 import { directoryOf, segmentsAmong } from '../../../src/backup/archive/layout.ts';
 import { readSnapshotMetadata } from '../../../src/backup/snapshots/metadata.ts';
 import { listFiles } from '../../../src/backup/storage/files.ts';
+import { withStorage } from '../../../src/backup/storage/open.ts';
+import { type RestorePoint, timestampOf } from '../../../src/base/oplogPosition.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
-import { timestampAt } from '../../../src/collections/oplog/timestamp.ts';
 import { storedNameOf } from '../../../src/model/kinds/backup.ts';
+import type { PlannerInput } from '../../../src/mongodb/plan/core/planner.ts';
 import { restorableRanges } from '../../../src/mongodb/plan/protection/backup/catalog/ranges.ts';
 import {
   type Candidate,
   selectBackup,
 } from '../../../src/mongodb/plan/protection/backup/catalog/selection.ts';
+import { pointOfEntry } from '../../../src/protocol/continuation.ts';
 import { stamp } from '../trace.ts';
 import { type ControlPlane, storageNamed } from './controlPlane.ts';
 import type { Entry } from './replicaSet.ts';
 import { PASSWORD, type Storage } from './storage.ts';
 import { log, world } from './world.ts';
 
-const DATABASE = 'orders';
-const READER = { signal: new AbortController().signal, progress: () => {}, retrying: () => {} };
+export const DATABASE = 'orders';
+const READER = {
+  signal: new AbortController().signal,
+  progress: () => {},
+  retrying: () => {},
+  warn: () => {},
+};
 
 export async function hasArchived(storage: Storage, { ts }: Entry): Promise<boolean> {
   const segments = segmentsAmong(await listFiles(storage.view(), directoryOf(DATABASE)));
   return segments.some(({ end }) => end.ts >= ts);
 }
 
-/** Reads the files that a restore would. Throws unless they have exactly the ledger's entries from the snapshot to that time. */
-async function replay({ status }: Candidate, time: Millis, longestDelay: Millis): Promise<void> {
-  const files = storageNamed(status.storage).view(longestDelay);
-  const metadata = await readSnapshotMetadata(files, storedNameOf(status) ?? '');
-  if (metadata === null) throw new Error('the snapshot is gone');
-  const { seconds, increment, term } = metadata.lastWrite;
-  const [from, limit] = [timestampAt(seconds * SECOND, increment), timestampAt(time)];
-  const range = {
-    replicaSet: DATABASE,
-    continuous: true,
+/** Reads the files that a restore would. Throws unless they give exactly the writes that the database had at that point. */
+export async function replay(
+  { status }: Candidate,
+  point: RestorePoint | undefined,
+  longestDelay: Millis = 0,
+) {
+  const { set } = world();
+  const storage = storageNamed(status.storage).checkerTarget(status.prefix!, longestDelay);
+  const named = {
+    storage,
     password: PASSWORD,
-    time,
-    last: { ts: from, term: BigInt(term) },
+    name: storedNameOf(status)!,
+    snapshot: '',
+    replicaSet: DATABASE,
+    restoreTo: 0,
+    continuous: true,
   };
-  const read = await Array.fromAsync(savedEntries(files, range, READER), (entry) => entry.uint64('ts'));
-  const expected = world().set.ledger.filter(({ ts }) => ts > from && ts < limit);
-  if (read.length !== expected.length || expected.some(({ ts }, index) => ts !== read[index]))
-    throw new Error(`its ${read.length} entries differ from the ledger's ${expected.length}`);
+  const source = await resolveSource(named, READER.signal);
+  const metadata = await withStorage(source.storage, READER.signal, (files) =>
+    readSnapshotMetadata(files, source.name!),
+  );
+  if (metadata === null) throw new Error('the snapshot is gone');
+  const last = { ts: timestampOf(pointOfEntry(metadata.lastWrite)), term: BigInt(metadata.lastWrite.term) };
+  const writes = [...set.writesBefore(last.ts + 1n)];
+  const read = (leg: Leg) => (leg.until ? saved(READER, leg.source, { last, ...leg.until }) : []);
+  for await (const entry of joinedEntries(legsOf(source, point), last, read))
+    if (entry.text('op') === 'i') writes.push(entry.uint64('ts'));
+  const expected = set.writesBefore(point ? timestampOf(point) : last.ts + 1n);
+  if (writes.join() !== expected.join())
+    throw new Error(`its ${writes.length} writes differ from the ledger's ${expected.length}`);
+  return { writes, last };
 }
+
+/** Both ends of each offered range, and a time between them. */
+export const offeredTimes = (input: PlannerInput): readonly Millis[] =>
+  restorableRanges(input).flatMap((range) => {
+    const [first, last] = [Date.parse(range.from) + SECOND, Date.parse(range.to)];
+    return first > last ? [] : [first, first + SECOND * world().rng.below((last - first) / SECOND), last];
+  });
 
 export class Restores {
   readonly #plane: ControlPlane;
@@ -55,12 +88,19 @@ export class Restores {
     this.#plane = plane;
   }
 
-  /** Restores both ends of each offered range, and a time between them. With a delay, merges and retention continue meanwhile. */
+  offers(storage: Storage, time: Millis): boolean {
+    const own = this.#plane.backups.filter(({ status }) => status.storage === storage.name);
+    return selectBackup(own, { database: DATABASE, time }).ok;
+  }
+
+  /** A new installation does not know the earlier backups. */
+  forget(): void {
+    this.#restored = [];
+  }
+
+  /** With a delay, merges and retention continue meanwhile. */
   async checkOffered(longestDelay: Millis = 0): Promise<void> {
-    const times = restorableRanges(await this.#plane.nextStatus()).flatMap((range) => {
-      const [first, last] = [Date.parse(range.from) + SECOND, Date.parse(range.to)];
-      return first > last ? [] : [first, first + SECOND * world().rng.below((last - first) / SECOND), last];
-    });
+    const times = offeredTimes(await this.#plane.nextStatus());
     await Promise.all(times.map((time) => this.#restore('OFFERED', this.#plane.backups, time, longestDelay)));
   }
 
@@ -85,7 +125,7 @@ export class Restores {
     const [{ name, status }, { inUse }] = [chosen.value, this.#plane];
     log(`restores ${name} to ${stamp(time).trim()}`);
     inUse.push(name);
-    await replay(chosen.value, time, longestDelay).catch(fail);
+    await replay(chosen.value, { time }, longestDelay).catch(fail);
     inUse.splice(inUse.indexOf(name), 1);
     this.#restored.push({ storage: storageNamed(status.storage), time });
     this.count++;

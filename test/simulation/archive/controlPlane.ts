@@ -1,30 +1,43 @@
 /** Runs the product's backup planner on the agents' reports, and carries its steps out. */
 import { hash } from 'node:crypto';
+import { linkHistory } from '../../../src/agent/features/backup/archive/link.ts';
 import { pruneOplog } from '../../../src/backup/methods.ts';
-import { snapshotFile } from '../../../src/backup/snapshots/metadata.ts';
+import { snapshotFile, writeSnapshotMetadata } from '../../../src/backup/snapshots/metadata.ts';
 import type { StorageFiles } from '../../../src/backup/storage/files.ts';
-import { withStorage } from '../../../src/backup/storage/open.ts';
-import { listBackups } from '../../../src/backup/stored/backups.ts';
+import { besideDirectory, withStorage } from '../../../src/backup/storage/open.ts';
 import { MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import { storedNameOf } from '../../../src/model/kinds/backup.ts';
 import { outcomeOf } from '../../../src/mongodb/effects/core/commands.ts';
 import { compareWithListing } from '../../../src/mongodb/effects/protection/backup/storage/checkResults.ts';
-import type { Step, StepOutcome } from '../../../src/mongodb/plan/core/decisions.ts';
+import type { Step, StepOf, StepOutcome } from '../../../src/mongodb/plan/core/decisions.ts';
 import { type PlannerInput, withViews } from '../../../src/mongodb/plan/core/planner.ts';
 import { GOAL_STEP, JOB_STEP } from '../../../src/mongodb/plan/core/stepNames.ts';
 import type { Desired, State } from '../../../src/mongodb/plan/core/types.ts';
+import {
+  continuationMetadata,
+  directoryNameOf,
+  RESTORE_SCHEDULE,
+} from '../../../src/mongodb/plan/protection/backup/archive/continuation.ts';
+import {
+  discoveredBackups,
+  ownBackup,
+} from '../../../src/mongodb/plan/protection/backup/catalog/discovery.ts';
+import { withNewHistory } from '../../../src/mongodb/plan/protection/backup/catalog/histories.ts';
 import { planBackups } from '../../../src/mongodb/plan/protection/backup/plan.ts';
 import { backupStatuses } from '../../../src/mongodb/plan/protection/backup/status.ts';
 import type { BackupRequest, ObservedStorage } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { updateBackups } from '../../../src/mongodb/plan/protection/backup/update.ts';
 import { applyOutcome, definitionOf, startStep } from '../../../src/mongodb/plan/steps.ts';
 import { archiveFields, archivesIn } from '../../../src/protocol/archive.ts';
+import { snapshotBackup } from '../../../src/protocol/backupInfo.ts';
 import type { BackupCommand } from '../../../src/protocol/backups.ts';
+import { historyLink } from '../../../src/protocol/continuation.ts';
 import { storageLocation } from '../../../src/protocol/storage.ts';
 import { bounded, systemClock } from '../../../src/system/clock.ts';
 import { observed } from '../../support/plan/fixtures.ts';
+import { clientOf } from './client.ts';
 import type { Host } from './host.ts';
-import { PASSWORD, type Storage } from './storage.ts';
+import { listed, PASSWORD, type Storage } from './storage.ts';
 import { log, request, sleep, world } from './world.ts';
 
 const COMMAND_LIMIT: Millis = 17 * SECOND;
@@ -49,6 +62,7 @@ export class ControlPlane {
   readonly #desired: Desired;
   readonly #hosts: readonly Host[];
   readonly #checks = new Map<Storage, Check>();
+  #whileIdle: ((input: PlannerInput) => Promise<void>) | undefined;
   readonly #waiting: ((input: PlannerInput) => void)[] = [];
 
   constructor(desired: Desired, state: State, hosts: readonly Host[]) {
@@ -68,6 +82,24 @@ export class ControlPlane {
   /** Resolves with the input of the next pass that has no steps. */
   nextStatus(): Promise<PlannerInput> {
     return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  /** Runs `work` in place of the passes, as soon as no job runs. */
+  whileIdle<T>(work: (input: PlannerInput) => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#whileIdle = (input) => {
+        this.#whileIdle = undefined;
+        return work(input).then(resolve, reject);
+      };
+    });
+  }
+
+  /** Forgets the backups, and continues in a new directory. */
+  reinstall(): void {
+    const { backup: _, ...state } = this.state;
+    this.state = withNewHistory(state, 'continued', Date.now());
+    this.backups = [];
+    for (const storage of world().storages) storage.directory = this.state.backupPrefix;
   }
 
   #observe(): PlannerInput {
@@ -114,6 +146,7 @@ export class ControlPlane {
     const input = { ...seen, state: this.state, definitionOf };
     const plan = planBackups(input, IDLE_PLAN);
     this.backups = backupStatuses(input, plan);
+    if (this.#whileIdle && !this.state.backup?.job) return this.#whileIdle(input).then(() => true);
     const steps = plan.act?.steps ?? [];
     if (steps.length === 0) for (const resolve of this.#waiting.splice(0)) resolve(input);
     await Promise.all(
@@ -139,6 +172,7 @@ export class ControlPlane {
       const archives = archivesIn(step).map(({ storage, interval }) => ({
         ...storageNamed(storage).repository,
         intervalMillis: interval,
+        ...(this.state.backup?.origin && ({ continuesRestore: true } as const)),
       }));
       const login = { user: 'backup', db: 'admin', password: PASSWORD };
       const goal = {
@@ -155,6 +189,7 @@ export class ControlPlane {
       const job = { kind: 'snapshot', repository, ...step.task.snapshot } as const;
       return this.#send(step.via, { kind: 'startBackupJob', requestId: step.requestId, job });
     }
+    if (step.kind === 'recordContinuation') return this.#recordContinuation(step);
     if (step.kind === 'cancelBackup')
       return this.#send(step.via, { kind: 'cancelBackupJob', requestId: step.requestId });
     if (step.kind === 'createBackup')
@@ -168,7 +203,47 @@ export class ControlPlane {
     return DONE;
   }
 
-  createBackup(name: string, fields: { storage: string; schedule?: string }): void {
+  async #recordContinuation({
+    storage: name,
+    primaries,
+  }: StepOf<'recordContinuation'>): Promise<StepOutcome> {
+    const [storage, origin, prefix] = [
+      storageNamed(name),
+      this.state.backup!.origin!,
+      this.state.backupPrefix,
+    ];
+    const { uid, name: replicaSet } = this.#desired;
+    const client = clientOf(this.#hosts.find((host) => host.name === primaries[0])!.server) as never;
+    const returnsTo = directoryNameOf(origin.prefix);
+    const reply = await linkHistory(
+      { client, config: { replicaSet, role: 'replicaSet' }, signal: AbortSignal.timeout(COMMAND_LIMIT) },
+      { kind: 'linkHistory', ...storage.repository, ...(origin.backup === undefined && { returnsTo }) },
+    );
+    log(JSON.stringify(reply));
+    const link = reply.kind === 'done' && historyLink.optional().parse(reply.result['link']);
+    if (!link) return DONE;
+    const [folder] = await listed(besideDirectory(storage.repository.storage, returnsTo));
+    const links = new Map([[replicaSet, link]]);
+    const metadata = continuationMetadata({
+      origin,
+      listed: folder,
+      links,
+      prefix,
+      source: { uid },
+      now: Date.now(),
+    });
+    if (metadata === null) return DONE;
+    await onStorage(storage, (files) => writeSnapshotMetadata(files, metadata));
+    const [found] = discoveredBackups(name, '', { prefix, backups: [snapshotBackup(metadata)], ranges: [] });
+    this.createBackup(
+      `${metadata.name}-${name}`,
+      { storage: name, schedule: RESTORE_SCHEDULE },
+      ownBackup(found!, this.#desired, []).status,
+    );
+    return DONE;
+  }
+
+  createBackup(name: string, fields: { storage: string; schedule?: string }, status = {}): void {
     const spec = { mongodbResourceRef: { name: this.#desired.name }, type: 'snapshot', ...fields } as const;
     this.backups = [
       ...this.backups,
@@ -177,7 +252,7 @@ export class ControlPlane {
         name,
         createdAt: Date.now(),
         spec,
-        status: {},
+        status,
         cancelRequested: false,
         deleting: false,
         neededBy: null,
@@ -215,7 +290,7 @@ export class ControlPlane {
       if (inputs === checked) continue;
       const checkedAt = Date.now();
       const objects = expected.map(({ uid, status }) => ({ metadata: { uid }, status }) as never);
-      const check: Check = await onStorage(storage, (files) => listBackups(files)).then(
+      const check: Check = await listed(storage.repository.storage).then(
         ([folder]) => ({
           checkedAt,
           problem: null,

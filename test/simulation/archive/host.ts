@@ -1,4 +1,6 @@
 /** A host with one member. Its agent is wired as in src/agent/member/member.ts, with a model of the observer. */
+
+import { rmSync } from 'node:fs';
 import {
   type ProcessControl,
   type RunRecord,
@@ -146,6 +148,13 @@ export class Host {
     log(`${this.server.host} exits`);
     world().set.stop(this.server);
     this.#exited();
+  }
+
+  /** Its agent must have exited. */
+  reset(): void {
+    this.killMongod();
+    this.#record = null;
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   loseMonitoring(millis: Millis): void {

@@ -31,6 +31,15 @@ export class Server {
   }
 }
 
+/** What a restore sets aside. */
+export interface Data {
+  /** The timestamps of the writes that precede its oplog. */
+  readonly restored: readonly bigint[];
+  readonly ledger: Entry[];
+  readonly term: number;
+  readonly servers: readonly Pick<Server, 'oplog' | 'overwritten' | 'committed'>[];
+}
+
 const later = (delay: Millis, call: () => void) => inProcess(undefined, () => after(delay, call));
 
 function isBehind({ oplog: own }: Server, { oplog: other }: Server): boolean {
@@ -41,8 +50,10 @@ export class ReplicaSet {
   readonly servers: readonly Server[];
   primary: Server | undefined;
   term = 0;
-  /** The committed entries. */
-  readonly ledger: Entry[] = [];
+  /** The data that has been in use, each from this timestamp on. */
+  readonly #histories: (Pick<Data, 'restored' | 'ledger'> & { since: bigint })[] = [
+    { restored: [], ledger: [], since: 0n },
+  ];
   /** The last write that a client has seen acknowledged. */
   acknowledged: Entry | undefined;
   changed = (): void => {};
@@ -53,12 +64,65 @@ export class ReplicaSet {
     this.servers = Array.from({ length: size }, (_, index) => new Server(index));
   }
 
+  /** The committed entries. */
+  get ledger(): Entry[] {
+    return this.#histories.at(-1)!.ledger;
+  }
+
+  get data(): Data {
+    const servers = this.servers.map(({ oplog, overwritten, committed }) => ({
+      oplog,
+      overwritten,
+      committed,
+    }));
+    return { ...this.#histories.at(-1)!, term: this.term, servers };
+  }
+
+  /** The writes that the database had just before this timestamp. */
+  writesBefore(limit: bigint): readonly bigint[] {
+    const { restored, ledger } = this.#histories.findLast(({ since }) => since < limit)!;
+    return [
+      ...restored,
+      ...ledger.flatMap(({ ts, document }) => (ts < limit && document['op'] === 'i' ? ts : [])),
+    ];
+  }
+
+  switchTo({ restored, ledger, term, servers }: Data): void {
+    this.#histories.push({ restored, ledger, since: timestampAt(Date.now()) });
+    this.term = term;
+    for (const [index, server] of this.servers.entries()) Object.assign(server, servers[index]);
+  }
+
+  restore(restored: readonly bigint[], note: Document, term: number): void {
+    this.term = term;
+    const first = this.#entry('n', note);
+    this.switchTo({
+      restored,
+      ledger: [],
+      term,
+      servers: this.servers.map(() => ({ oplog: [first], overwritten: 0, committed: 0 })),
+    });
+  }
+
+  async raiseTerm(term: number): Promise<void> {
+    [this.primary, this.term] = [undefined, term];
+    this.#electIn(50);
+    await until(() => this.ledger.at(-1)!.term > term, 60 * SECOND);
+  }
+
   hasMajority(condition: (server: Server) => boolean): boolean {
     return this.servers.filter((server) => server.isUp && condition(server)).length > this.servers.length / 2;
   }
 
   append(op: 'i' | 'n', o: Document): Entry | undefined {
     if (this.primary === undefined) return undefined;
+    const entry = this.#entry(op, o);
+    this.primary.oplog.push(entry);
+    this.#replicate();
+    return entry;
+  }
+
+  #entry(op: 'i' | 'n', o: Document): Entry {
     const first = timestampAt(Date.now(), 1);
     const ts = first > this.#lastTimestamp ? first : this.#lastTimestamp + 1n;
     this.#lastTimestamp = ts;
@@ -71,10 +135,7 @@ export class ReplicaSet {
       v: Long.fromNumber(2),
       wall: new Date(Date.now()),
     };
-    const entry = { ts, term: this.term, document, bytes: BSON.serialize(document) };
-    this.primary.oplog.push(entry);
-    this.#replicate();
-    return entry;
+    return { ts, term: this.term, document, bytes: BSON.serialize(document) };
   }
 
   start(server: Server): void {

@@ -16,6 +16,7 @@ import { EVENTS, untilExited } from './events.ts';
 import { Host } from './host.ts';
 import { ReplicaSet } from './replicaSet.ts';
 import { Storage } from './storage.ts';
+import { Switches } from './switches.ts';
 import { enter, inProcess, log, sleep, until, world } from './world.ts';
 
 const EPISODES = 3;
@@ -34,9 +35,18 @@ const JUST_BEFORE_STOP = [
 ];
 const DURING_STOP = ['a member lags', 'the primary steps down'];
 
+const AFTER_SWITCH = [
+  ...JUST_BEFORE_STOP,
+  ...DURING_STOP,
+  'requests fail',
+  'a member crashes',
+  'the control plane is down',
+];
+
 const drawScenario = (rng: Rng) => ({
   members: rng.pick([1, 3]),
   interval: rng.pick([10, 30, 30, 60]) * SECOND,
+  switchesData: rng.fork('switches').chance(0.5),
   windows: { main: rng.pick([20, 45, 90]) * MINUTE, copy: rng.pick([20, 45, 90]) * MINUTE },
 });
 
@@ -74,20 +84,28 @@ class Run {
     this.#restores = new Restores(plane);
   }
 
-  async play(): Promise<void> {
+  async play(switchesData: boolean): Promise<void> {
     const { rng, timeline, storages, trace } = world();
     for (const host of this.#hosts) host.startAgent();
     void inProcess({ name: 'control plane', isAlive: true }, () => this.#plane.run());
     void this.#write();
+    const switches = new Switches(this.#hosts, this.#plane, this.#restores);
     for (let episode = 0; episode < EPISODES; episode++) {
       await Promise.all(Array.from({ length: 1 + rng.below(5) }, () => this.#event()));
       await this.#untilCurrent();
       await this.#restores.checkOffered();
       if (rng.chance(0.5)) await this.#stopAll();
+      for (let left = switchesData ? rng.below(4) : 0; left > 0; left--) {
+        world().failsSnapshots = rng.chance(0.7);
+        await switches.play(() => this.#event(AFTER_SWITCH, 15 * SECOND));
+        await this.#untilCurrent();
+        await this.#restores.checkOffered();
+      }
       timeline.skip((30 + rng.below(40)) * MINUTE);
       for (const storage of storages) storage.outage = null;
     }
     world().slowSnapshot = undefined;
+    world().failsSnapshots = false;
     await this.#untilCurrent();
     const isIdle = () => this.#plane.backups.every(({ status }) => status.finishedAt !== undefined);
     if (!(await until(isIdle, 30 * MINUTE, 5 * SECOND))) trace.fail('JOBS', 'a snapshot does not end');
@@ -205,11 +223,11 @@ export async function runArchiveSeed(seed: number): Promise<SeedResult> {
     for (const host of hosts) host.observe();
   };
   let hasEnded = false;
-  void new Run(hosts, new ControlPlane(want, state, hosts)).play().then(() => {
+  void new Run(hosts, new ControlPlane(want, state, hosts)).play(scenario.switchesData).then(() => {
     hasEnded = true;
   });
   await timeline
-    .run(BEGIN + DAY / 4, () => !hasEnded && trace.violation === null)
+    .run(BEGIN + DAY / 2, () => !hasEnded && trace.violation === null)
     .finally(() => rmSync(directory, { recursive: true }));
   // Node.js reports an unhandled rejection only in the next turn of its event loop.
   await new Promise(setImmediate);

@@ -23,6 +23,7 @@ async function take(
     await sleep(3 * SECOND, signal);
     if (entry().cancel) return { state: 'cancelled', message: '' };
   }
+  if (world().failsSnapshots) throw new Error('restic has failed');
   const server = set.servers.find(({ port }) => port === config.port)!;
   if (!server.isUp) throw new Error('mongod has stopped');
   const { document, term } = server.oplog[server.committed - 1]!;

@@ -1,10 +1,15 @@
 /** A bucket in memory. */
 import type { Readable } from 'node:stream';
 import type { StorageFiles, StoredFile } from '../../../src/backup/storage/files.ts';
+import { directoryAt, withStorage } from '../../../src/backup/storage/open.ts';
+import { listBackups } from '../../../src/backup/stored/backups.ts';
+import { withCheckedContinuations } from '../../../src/backup/stored/continuations.ts';
 import { secret } from '../../../src/base/secret.ts';
 import type { Millis } from '../../../src/base/units.ts';
+import { SECOND } from '../../../src/base/units.ts';
 import type { SnapshotRepository } from '../../../src/protocol/snapshot.ts';
-import type { S3Storage } from '../../../src/protocol/storage.ts';
+import type { S3Storage, StorageTarget } from '../../../src/protocol/storage.ts';
+import type { StoredBackups } from '../../../src/protocol/storageCommands.ts';
 import { log, request, sleep, world } from './world.ts';
 
 export const PASSWORD = secret('password');
@@ -30,12 +35,12 @@ export class Storage {
   outage: 'refuses' | 'hangs' | null = null;
   /** When it last swallowed a listing, not counting the skipped time. */
   listingLostAt: Millis = 0;
-  readonly #directory: string;
+  directory: string;
   readonly #files = new Map<string, Buffer>();
 
   constructor(name: string, directory: string, window: Millis) {
     this.name = name;
-    this.#directory = directory;
+    this.directory = directory;
     this.window = window;
   }
 
@@ -45,22 +50,28 @@ export class Storage {
       type: 's3',
       bucket: this.name,
       region: '',
-      prefix: this.#directory,
+      prefix: this.directory,
       forcePathStyle: true,
       credentials,
     } as const;
     return { storage, password: PASSWORD };
   }
 
+  /** A directory without faults. `region` has the longest delay of a request. */
+  checkerTarget(prefix: string, longestDelay: Millis = 0): S3Storage {
+    return { type: 's3', bucket: this.name, region: String(longestDelay), prefix, forcePathStyle: true };
+  }
+
   /** The database's directory without faults, for a checker. */
-  view(longestDelay: Millis = 0): StorageFiles {
-    return this.#filesAt(this.#directory, async (_, effect) => {
+  view(longestDelay: Millis = 0, prefix = this.directory): StorageFiles {
+    return this.#filesAt(prefix, async (_, effect) => {
       if (longestDelay > 0) await sleep(world().rng.below(longestDelay));
       return effect();
     });
   }
 
-  open({ prefix, credentials }: S3Storage, signal: AbortSignal): StorageFiles {
+  open({ prefix, credentials, region }: S3Storage, signal: AbortSignal): StorageFiles {
+    if (credentials === undefined) return this.view(Number(region), prefix);
     return this.#filesAt(
       prefix,
       (what, effect) =>
@@ -125,4 +136,13 @@ export class Storage {
       },
     };
   }
+}
+
+/** As the storage command `list`. */
+export async function listed(storage: StorageTarget, parent = ''): Promise<readonly StoredBackups[]> {
+  const signal = AbortSignal.timeout(30 * SECOND);
+  const list = (path: string) =>
+    withStorage(directoryAt(storage, path), signal, (files) => listBackups(files));
+  const found = await withCheckedContinuations(await list(''), list);
+  return found.map((each) => ({ ...each, prefix: parent + each.prefix }));
 }

@@ -17,6 +17,7 @@ export interface World {
   faults: { chance: number; left: number; longestDelay: Millis };
   /** When the last request that a fault has delayed is answered. */
   delayedUntil: Millis;
+  failsSnapshots?: boolean;
   /** How long the next snapshot to this storage takes, if it is unusually slow. */
   slowSnapshot?: { readonly storage: string; readonly millis: Millis } | undefined;
 }

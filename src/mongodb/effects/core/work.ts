@@ -26,7 +26,7 @@ import type { ResolveHost } from './externalPorts.ts';
 import type { PlatformDeps } from './observePlatform.ts';
 
 /** Imports the backup that leads to a database's last saved write. Null if the storage has none; throws if that is not certain. */
-export type FindOwnData = (work: Work, storage: string) => Promise<DataSource | null>;
+export type FindOwnData = (work: Work, storage: string, chosen?: string) => Promise<DataSource | null>;
 
 export interface EffectDeps {
   readonly findOwnData?: FindOwnData;

@@ -5,6 +5,7 @@ import type { Millis } from '../../../base/units.ts';
 import type { DataSource } from '../../../model/index.ts';
 import type { BlockCode } from '../../../model/kinds/problemTable.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
+import type { VolumeResult } from '../../../protocol/comparison.ts';
 import type { TtlProgress } from '../../../protocol/recovery.ts';
 import type { BalancerStep } from '../changes/balancer/types.ts';
 import type { CompactionStep } from '../changes/compaction/types.ts';
@@ -262,8 +263,12 @@ export interface StepResult {
   readonly term?: number;
   /** markOplog: the timestamp of the write. */
   readonly mark?: string;
-  /** recordContinuation: why there is none. */
+  /** recordContinuation: why there is none. findOwnData: why a user must choose among the `recoveryPoints`. */
   readonly obstacle?: string;
+  /** compareVolume: absent while it continues. */
+  readonly comparison?: VolumeResult;
+  /** findOwnData: the storage that `spec.dataSource` named. */
+  readonly searchedStorage?: string;
   /** setTtls */
   readonly ttls?: TtlProgress;
   /** setSuspend: the resulting generation. */

@@ -14,6 +14,8 @@ const NAMES: ReadonlyMap<string, string> = new Map(
     claimPbm: 'take over PBM',
     deleteRuntime: 'remove process',
     ensureCredentials: 'generate credentials',
+    compareVolume: 'compare the volume with the storage',
+    recordContinuation: 'record where the restored data came from',
     findOwnData: 'search the storage',
     forget: 'finish deletion',
     giveLogins: 'send passwords',

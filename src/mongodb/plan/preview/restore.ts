@@ -116,7 +116,7 @@ export function describeLoss(input: PlannerInput, request: AcceptedRestore): str
   const doubts = backupsOf(input)
     .filter(({ name }) => name === source?.name)
     .flatMap((backup) => [...suspectWarnings(backup), ...proofWarnings(backup)]);
-  const warnings = [unsaved, unprotectedWarning(input), ...doubts].map((warning) =>
+  const warnings = [unsaved, unprotectedWarning(input, request, true), ...doubts].map((warning) =>
     warning ? `; ${warning}` : '',
   );
   return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}${reset}${warnings.join('')}`;

@@ -34,9 +34,11 @@ import { adoptionStatus } from '../external/adoption/status.ts';
 import { migrationReports, migrationStatus } from '../external/migration/status.ts';
 import { workingRouter } from '../lifecycle/sharding/routers.ts';
 import { patchStatus } from '../patches/status.ts';
+import { timeText } from '../protection/backup/catalog/restorePoints.ts';
 import { backupReports } from '../protection/backup/problems.ts';
 import { backupSummary } from '../protection/backup/status.ts';
 import { proofProblems, proofSummary } from '../protection/proof/status.ts';
+import { awaitsSource } from '../protection/recovery/ownData.ts';
 import { advisoryStatus } from './advisories.ts';
 import { blockedCondition, blocksStatus, urgentProblems } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';
@@ -107,6 +109,10 @@ export function status(input: StatusInput): MongoDBStatus {
     conditions: firstOfEachType(conditions).map((first) => withTransitionTime(input, first)),
     ...problemStatus(problems, { scope: scopeOf(desired), before: input.before, now: input.now }),
     ...(state.restore?.expiry?.paused && !awaitsCutover(state) && { expiryPaused: true }),
+    ...(awaitsSource(plannerInput) && { awaitsDataSource: true }),
+    ...(state.emptyStart && {
+      emptyStart: { at: timeText(state.emptyStart.at), searched: state.emptyStart.searched },
+    }),
     ...(nowDoing === null ? {} : { now: nowDoing }),
     ...(version ? { version } : {}),
     ...newerVersionStatus(input),

@@ -4,8 +4,12 @@ import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, permanent } from '../../../base/error.ts';
 import { formatList } from '../../../base/units.ts';
 import type { FindOwnData } from '../../../mongodb/effects/core/work.ts';
+import { ChoiceNeeded } from '../../../mongodb/effects/protection/restore/ownData.ts';
+import { awaitsClone } from '../../../mongodb/plan/core/activity/restore.ts';
 import { byReach, latestTargetOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { copiesOf } from '../../../mongodb/plan/protection/backup/destinations.ts';
+import { restoreProblems } from '../../../mongodb/plan/protection/restore/checks.ts';
+import { sourceOf } from '../../../mongodb/plan/protection/restore/source.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { authorizeRecord, inherit } from './inheritance.ts';
 import { signsOfMembers } from './original.ts';
@@ -18,11 +22,14 @@ async function findOn(
   deps: Deps,
   { desired: { namespace, name }, reading }: Search,
   storageName: string,
+  backup?: string,
 ): Promise<RecoverySource | null> {
   const storage = await deps.store.get({ kind: 'BackupStorage', namespace, name: storageName });
   if (storage === null) throw permanent('StorageNotFound', 'it does not exist');
   const hosts = reading.hosts.map((host) => host.name);
-  const found = await findRecoverySource(deps, storage, { namespace, name, hosts });
+  const found = await findRecoverySource(deps, storage, { namespace, name, hosts, backup });
+  if (!found.ok && backup === undefined && found.error.choices.length > 0)
+    throw new ChoiceNeeded(found.error);
   if (!found.ok) throw permanent('BackupNotRestorable', found.error.cause);
   return found.value;
 }
@@ -37,10 +44,26 @@ async function findLatest(deps: Deps, search: Search, mainStorage: string): Prom
       if (found !== null && (latest === null || byReach(found.backup, latest.backup) > 0)) latest = found;
     } catch (error) {
       const { code, message } = asBelayError(error);
-      failure = permanent(code, `it has no backups, and its copy ${copy} cannot be searched: ${message}`);
+      failure =
+        error instanceof ChoiceNeeded
+          ? error
+          : permanent(code, `it has no backups, and its copy ${copy} cannot be searched: ${message}`);
     }
   if (latest === null && failure !== undefined) throw failure;
   return latest;
+}
+
+/** The Backup may be on a copy. */
+async function findChosen(deps: Deps, search: Search, name: string): Promise<RecoverySource | null> {
+  const backup = await deps.store.get({ kind: 'Backup', namespace: search.desired.namespace, name });
+  return findOn(deps, search, backup?.status?.storage ?? '', name);
+}
+
+/** Until a member has run, the spec can get any version. */
+function refuseUnfitSpec({ desired, state }: Search, { backup: { name, listed } }: RecoverySource): void {
+  const source = sourceOf({ namespace: desired.namespace, name }, { ...listed, deleting: false });
+  const [problem] = restoreProblems({ source, time: null, namespaces: [] }, desired, state);
+  if (problem !== undefined) throw permanent('BackupNotRestorable', problem.message);
 }
 
 async function refuseRunningMembers(
@@ -61,14 +84,19 @@ async function refuseRunningMembers(
 
 export const ownDataFinder =
   (deps: Deps): FindOwnData =>
-  async (search, storageName) => {
+  async (search, storageName, chosen) => {
     const { namespace, name, kubernetes } = search.desired;
-    const source = await findLatest(deps, search, storageName);
+    const source = await (chosen === undefined
+      ? findLatest(deps, search, storageName)
+      : findChosen(deps, search, chosen));
     if (source === null) return null;
-    if (kubernetes === undefined) await refuseRunningMembers(deps, search, source);
+    // After a failed restore, the members exist, and have their certificates.
+    const isFirst = !awaitsClone(search.state);
+    if (isFirst) refuseUnfitSpec(search, source);
+    if (isFirst && kubernetes === undefined) await refuseRunningMembers(deps, search, source);
     // In Kubernetes, the original names belong to the Backup resources.
     const backup = await importSource(deps, source, { keepsNames: kubernetes !== undefined });
-    if (kubernetes === undefined)
+    if (isFirst && kubernetes === undefined)
       await inherit(deps, { namespace, name }, source, { mode: 'replace', backup });
     return { backup, ...latestTargetOf(source.backup) };
   };

@@ -11,6 +11,7 @@ import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { NAMED_SECRETS } from '../../../mongodb/effects/core/names.ts';
+import { describeChoice } from '../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
 import { latestTargetOf, reachOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
 import type { DatabaseRecord } from '../../../mongodb/plan/protection/recovery/record.ts';
@@ -161,7 +162,7 @@ async function requireSource(
   });
   const list = belay(key.namespace, 'backup', 'list', '--storage', key.name, '-o', 'wide');
   if (!found.ok) {
-    const choices = found.error.choices.map((choice) => `--backup ${choice}`).join(' or ');
+    const choices = found.error.choices.map((choice) => `--backup ${describeChoice(choice)}`).join(' or ');
     throw permanent(
       'BackupNotRestorable',
       `${name} cannot be recovered from BackupStorage ${key.name}: ${found.error.cause}`,

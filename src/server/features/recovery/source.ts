@@ -48,7 +48,7 @@ export async function findRecoverySource(
   deps: Pick<ApiDeps, 'store' | 'secrets' | 'agents'>,
   storage: StoredObject<'BackupStorage'>,
   lost: LostDatabase,
-): Promise<Result<RecoverySource | null, RecoveryRefusal>> {
+): Promise<Result<RecoverySource | null, RecoveryRefusal<RecoverySource['backup']>>> {
   const { hosts = [] } = lost;
   const storages = new Storages(deps.store, new UserSecrets(deps.secrets), deps.agents);
   const list = async (

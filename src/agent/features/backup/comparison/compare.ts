@@ -22,25 +22,22 @@ import type { RawDocument } from '../../../../collections/rawDocument.ts';
 import { oplogOf } from '../../../../driver/oplog.ts';
 import type { ArchiveGoal } from '../../../../protocol/archive.ts';
 import { databaseOf, parseDirectory } from '../../../../protocol/backupDirectory.ts';
-import type { ComparisonFacts } from '../../../../protocol/comparison.ts';
+import type { LaterWrites } from '../../../../protocol/comparison.ts';
 import { isLaterHistory } from '../../../../protocol/dataDirectory.ts';
-import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { appendNote } from '../archive/notes.ts';
 import { findPosition, hasEntry, POSITION, position } from '../archive/source.ts';
 
-export type Differences = Pick<ComparisonFacts, 'lostWrites' | 'laterDirectories'>;
-
 interface Comparison {
   readonly goal: ArchiveGoal;
-  readonly config: Pick<MemberGoalConfig, 'replicaSet' | 'role'>;
+  readonly config: { readonly replicaSet: string; readonly role: string };
   readonly primary: MongoClient;
   readonly term: number;
   readonly signal: AbortSignal;
 }
 
-export async function compareWithStorage(comparison: Comparison): Promise<Differences> {
-  const { goal, primary, signal } = comparison;
+export async function findDifferences(comparison: Comparison): Promise<LaterWrites> {
+  const { goal, signal } = comparison;
   const [parent, name] = [directoryAt(goal.storage, '..'), posix.basename(storageLocation(goal.storage))];
   const lostWrites = await withStorageProgress(goal.storage, signal, (files) =>
     findLostWrites(comparison, files),
@@ -48,10 +45,15 @@ export async function compareWithStorage(comparison: Comparison): Promise<Differ
   const laterDirectories = await withStorageProgress(parent, signal, (files) =>
     findLaterDirectories(comparison, files, name),
   );
-  if (lostWrites === undefined && laterDirectories.length === 0) return {};
-  // A deposed primary lacks the writes of its successor, but it cannot commit a write either.
-  if (!(await appendNote(primary))) throw new Error('the primary cannot commit a write');
   return { ...(lostWrites && { lostWrites }), ...(laterDirectories.length > 0 && { laterDirectories }) };
+}
+
+export async function compareWithStorage(comparison: Comparison): Promise<LaterWrites> {
+  const differences = await findDifferences(comparison);
+  // A deposed primary lacks the writes of its successor, but it cannot commit a write either.
+  if (Object.keys(differences).length > 0 && !(await appendNote(comparison.primary)))
+    throw new Error('the primary cannot commit a write');
+  return differences;
 }
 
 /** The oplog reaches back to this position, and does not have its entry. The archive has no entry that can be rolled back. */
@@ -65,7 +67,7 @@ async function lacksEntry(primary: MongoClient, entry: Position): Promise<boolea
 async function findLostWrites(
   comparison: Comparison,
   files: StorageFiles,
-): Promise<Differences['lostWrites']> {
+): Promise<LaterWrites['lostWrites']> {
   const { config, term } = comparison;
   const chains = chainsOf(segmentsAmong(await listFiles(files, directoryOf(config.replicaSet))));
   for (const [index, chain] of [...chains.entries()].reverse()) {

@@ -5,12 +5,12 @@ import { equalValues } from '../../../../base/equal.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { BackupFacts } from '../../../../protocol/backups.ts';
-import type { ComparisonFacts } from '../../../../protocol/comparison.ts';
+import type { ComparisonFacts, LaterWrites } from '../../../../protocol/comparison.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { abortable } from '../../../../system/clock.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../../../core/database/mongo.ts';
 import type { BackupMember, BackupMethod, Convergence, Session } from '../method.ts';
-import { compareWithStorage, type Differences } from './compare.ts';
+import { compareWithStorage } from './compare.ts';
 
 const FIRST_RETRY: Millis = 2 * SECOND;
 const LONGEST_RETRY: Millis = MINUTE;
@@ -96,7 +96,7 @@ export class MemberComparison implements BackupMethod {
   }
 
   /** Uses the current goal and config, whose credentials may have changed since the last attempt. */
-  async #compare(run: Run, session: Session, signal: AbortSignal): Promise<Differences> {
+  async #compare(run: Run, session: Session, signal: AbortSignal): Promise<LaterWrites> {
     const [goal, config] = [session.goal.archive, this.#member.config()];
     if (goal === undefined || config === null || !equalValues(this.#subject(session), run.subject))
       throw new Error('the member is no longer the primary that archives there');

@@ -10,6 +10,7 @@ import { recoversOwnData } from '../../../../model/kinds/dataSource.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../../../model/kinds/storageSource.ts';
 import { mapAt, textAt, valueAt } from '../../../../model/schema/paths.ts';
 import type { RecoveryRefusal } from '../../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
+import { describeChoice } from '../../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
 import { latestTargetOf, reachOf } from '../../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { addressesIn } from '../../../../mongodb/plan/protection/recovery/applications.ts';
 import { desiredFrom } from '../../../../mongodb/plan/spec/desired.ts';
@@ -209,7 +210,9 @@ async function search(
 }
 
 function notRestorable(name: string, storage: string, { cause, choices }: RecoveryRefusal): BelayError {
-  const older = choices.map((choice) => `restore other data with --start-from ${choice}; or `).join('');
+  const older = choices
+    .map((choice) => `restore other data with --start-from ${describeChoice(choice)}; or `)
+    .join('');
   return permanent(
     'BackupNotRestorable',
     `the volume is empty, and ${name} cannot be restored from BackupStorage ${storage}: ${cause}`,

@@ -17,7 +17,7 @@ import { createBackup } from '../backup/catalog/laterBackups.ts';
 import { checkBackup, METHOD_STAGE_EFFECTS } from '../methods.ts';
 import { DATA_EFFECTS } from './dataEffects.ts';
 import { cloneSpec, isRestoreOpen } from './objects.ts';
-import { findOwnData } from './ownData.ts';
+import { compareVolume, findOwnData } from './ownData.ts';
 import { checkResult, restoreSettings } from './settingsEffects.ts';
 import { inputOf, NOT_RESTORABLE, setWriteBlock, stage } from './stage.ts';
 
@@ -27,6 +27,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep | OwnDataStep> = {
   findEarlierTerm,
   raiseTerm,
   findOwnData,
+  compareVolume,
   queueClone,
   beginRestore,
   freezeWrites: setWriteBlock(true),

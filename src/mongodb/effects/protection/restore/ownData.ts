@@ -1,15 +1,35 @@
 /** Searches the storages for the data of a new database whose `spec.dataSource` is optional. */
 import { asBelayError, check } from '../../../../base/error.ts';
+import { definedFields } from '../../../../base/records.ts';
 import type { DataSource } from '../../../../model/index.ts';
+import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
+import { volumeResult } from '../../../../protocol/comparison.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import type { StepOf } from '../../../plan/core/decisions.ts';
 import { retryOf } from '../../../plan/core/state.ts';
+import { componentOf } from '../../../plan/core/topology.ts';
+import type { RecoveryRefusal } from '../../../plan/protection/backup/catalog/recoverySource.ts';
 import { copiesOf } from '../../../plan/protection/backup/destinations.ts';
+import { run } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
-import { done, failed, type Work } from '../../core/work.ts';
+import { done, factsOf, failed, member, type Work } from '../../core/work.ts';
+import { type candidateOf, offerBackup } from '../backup/catalog/imports.ts';
+import { repositoryOf } from '../backup/snapshots/jobs.ts';
 
 /** A missing BackupStorage or Secret is not among them, because it may be about to be applied. */
 const OUTAGES: readonly string[] = ['StorageUnavailable', 'StorageAccessDenied', 'StorageNotMounted'];
 /** The named storage may have later writes than a copy, so a brief outage is waited out. */
 const FAILURES_BEFORE_COPIES = 5;
+
+/** The storage has usable backups, but the search does not choose among them. */
+export class ChoiceNeeded extends Error {
+  readonly choices: readonly ReturnType<typeof candidateOf>[];
+
+  constructor({ cause, choices }: RecoveryRefusal<ReturnType<typeof candidateOf>>) {
+    super(cause);
+    this.choices = choices;
+  }
+}
 
 /** Null unless a copy has the data. The database never starts empty while a storage cannot be read. */
 async function findOnCopies(work: Work, storage: string, cause: string): Promise<DataSource | null> {
@@ -27,33 +47,53 @@ async function findOnCopies(work: Work, storage: string, cause: string): Promise
   return null;
 }
 
-export async function findOwnData(work: Work): Promise<Effect> {
+export async function findOwnData(work: Work, { chosen }: StepOf<'findOwnData'>): Promise<Effect> {
   const { ownData } = work.desired;
   check(ownData !== undefined && work.findOwnData !== undefined, 'restore', 'no storage can be searched');
   const { storage, pauseExpiry, fallback } = ownData;
   const failures = retryOf(work.state, 'findOwnData', 'cluster')?.failures ?? 0;
   try {
-    const found = await work.findOwnData(work, storage).catch(async (error: unknown) => {
+    const found = await work.findOwnData(work, storage, chosen).catch(async (error: unknown) => {
       const { code, message } = asBelayError(error);
       const isDown = OUTAGES.includes(code) && failures >= FAILURES_BEFORE_COPIES;
       const onCopy = isDown && fallback ? await findOnCopies(work, storage, message) : null;
       if (onCopy === null) throw error;
       return onCopy;
     });
-    return done(
-      found === null
-        ? {}
-        : {
-            dataSource: {
-              ...found,
-              ...(pauseExpiry && { pauseExpiry }),
-              ...(fallback === false && { fallback }),
-            },
-          },
-    );
+    const dataSource = found && {
+      ...found,
+      ...(pauseExpiry && { pauseExpiry }),
+      ...(fallback === false && { fallback }),
+    };
+    return done({ searchedStorage: storage, ...(dataSource && { dataSource }) });
   } catch (error) {
+    if (error instanceof ChoiceNeeded) {
+      const recoveryPoints = await Promise.all(
+        error.choices.map((choice) => offerBackup(work.store, choice)),
+      );
+      return done({ obstacle: error.message, recoveryPoints });
+    }
     // No failure is final, because the storage can change without Belay noticing.
     const { code, message } = asBelayError(error);
     return failed(code, message);
   }
+}
+
+export async function compareVolume(work: Work, step: StepOf<'compareVolume'>): Promise<Effect> {
+  const { storage = '', continuous } = work.desired.backup ?? {};
+  const target = member(work, step.member);
+  const component = componentOf(work.desired, target) ?? work.desired;
+  if (lacks(factsOf(work, step.member), 'continuations')) return done({ comparison: 'unreadable' });
+  const repository = await repositoryOf(work, storage).catch(asBelayError);
+  if (repository instanceof Error) return failed(repository.code, repository.message);
+  const reply = await run(work, step.member, {
+    kind: 'compareVolume',
+    archive: { ...repository, intervalMillis: continuous?.interval ?? 0 },
+    replicaSet: target.replicaSet,
+    role: target.role,
+    cacheGb: cacheGb(component),
+    userConfig: component.mongodConfig,
+  });
+  if (reply.kind !== 'done') return failed('StorageUnavailable', reply.message);
+  return done(definedFields({ comparison: volumeResult.optional().parse(reply.result['comparison']) }));
 }

@@ -5,6 +5,7 @@ import type { TlsMode } from '../../../../model/index.ts';
 import type { PodProcess } from '../../../../model/kinds/kubernetes.ts';
 import type { Timing } from '../../../../model/kinds/timing.ts';
 import type { LimitName } from '../../../../model/mongodb/limits.ts';
+import type { VolumeResult } from '../../../../protocol/comparison.ts';
 import type { DataGoal } from '../../../../protocol/dataDirectory.ts';
 import type { MemberRole } from '../../../../protocol/goalConfig.ts';
 import type { ExposureState, MemberExposure } from '../../changes/exposure/types.ts';
@@ -13,7 +14,7 @@ import type { AppliedUser } from '../../changes/users/types.ts';
 import type { AdoptionState } from '../../external/adoption/types.ts';
 import type { MigrationState } from '../../external/migration/types.ts';
 import type { PatchState } from '../../patches/types.ts';
-import type { BackupState, EarlierData } from '../../protection/backup/types.ts';
+import type { BackupState, EarlierData, RecoveryPoint } from '../../protection/backup/types.ts';
 import type {
   CollectionRestoreState,
   ReplacedCollections,
@@ -265,6 +266,20 @@ export interface State extends ExposureState {
   readonly retained?: true;
   /** The storage has not been searched for the database's own data yet, so no member is created. */
   readonly searchesOwnData?: true;
+  /** The search has found data among which a user must choose. */
+  readonly sourceChoices?: {
+    readonly cause: string;
+    readonly points: readonly RecoveryPoint[];
+    readonly at: Millis;
+  };
+  /** By member, what the volume of a `retained` database lacks. */
+  readonly volumeComparison?: Readonly<Record<string, VolumeResult>> | undefined;
+  /** The database began without data, and these storages had no earlier data when they were last searched. */
+  readonly emptyStart?: {
+    readonly at: Millis;
+    readonly searched: readonly string[];
+    readonly searchedAt: Millis;
+  };
   /** The generation that had a `dataSource`, and found the data still on its volumes. */
   readonly sourceIgnoredIn?: number;
   readonly secretsDeleted: boolean;

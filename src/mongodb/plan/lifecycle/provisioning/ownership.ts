@@ -1,5 +1,7 @@
+import { formatPoint, pointOf } from '../../../../base/oplogPosition.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../../protocol/facts.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import type { Block, Step } from '../../core/decisions.ts';
 import {
@@ -75,10 +77,20 @@ export function conflict(
           : manual(
               `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
             ),
+        ...recoveryInstead(input, member),
       );
     }
   }
   return null;
+}
+
+/** For a pod of a database that has found its data on the storage. */
+function recoveryInstead({ state }: PlannerInput, { name, host, process }: MemberState): readonly Remedy[] {
+  const { dataSource } = state.restore ?? {};
+  if (process === undefined || dataSource === undefined || !awaitsClone(state)) return [];
+  const point = pointOf(dataSource);
+  const description = `delete the pod and its claim; the database then recovers backup ${dataSource.backup}${point ? ` and the writes that were archived until ${formatPoint(point)}` : ''}`;
+  return [{ action: 'DeclareHostLost', host: host ?? '', member: name, description, losesData: true }];
 }
 
 export const isOwned = (

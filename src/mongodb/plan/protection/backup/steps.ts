@@ -33,8 +33,8 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
   findEarlierData: {
     ...BACKGROUND_STEP,
     target: clusterTarget,
-    onSuccess: (state, { database }, { recoveryPoints = [] }, { now }) =>
-      withSearchResult(state, database, recoveryPoints, now),
+    onSuccess: (state, step, { recoveryPoints = [] }, { now }) =>
+      withSearchResult(state, step, recoveryPoints, now),
   },
   searchStorage: {
     ...BACKGROUND_STEP,

@@ -432,7 +432,13 @@ export type BackupStep =
   /** `primaries` has one member of each replica set. */
   | { readonly kind: 'recordContinuation'; readonly storage: string; readonly primaries: readonly string[] }
   /** Searches the storages for earlier backups under the database's name, and imports the latest. */
-  | { readonly kind: 'findEarlierData'; readonly database: string; readonly storages: readonly string[] }
+  | {
+      readonly kind: 'findEarlierData';
+      readonly database: string;
+      readonly storages: readonly string[];
+      /** The namespace's directory on each. Absent before 0.7.0. */
+      readonly places?: readonly string[];
+    }
   /** Registers the backups that are newer than the restored state, and removes those that have expired since. */
   | { readonly kind: 'searchStorage'; readonly storage: string }
   | GoalStep

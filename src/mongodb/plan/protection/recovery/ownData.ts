@@ -1,11 +1,17 @@
 /** With `spec.dataSource.optional`, a database without data looks for its own on the storage before any member is created. */
 
-import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
+import { waitingPeriod } from '../../../../base/periods.ts';
+import { definedFields } from '../../../../base/records.ts';
+import { MINUTE, type Millis } from '../../../../base/units.ts';
+import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
+import type { Block, Decision, StepOf } from '../../core/decisions.ts';
 import {
   act,
   backingOff,
   blocked,
   type Planner,
+  type PlannerInput,
   type StateUpdate,
   verdict,
   wait,
@@ -13,63 +19,115 @@ import {
 import { retryOf } from '../../core/state.ts';
 import { BACKGROUND_STEP, clusterTarget, type StepTable } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
+import { remedyTargetOf } from '../backup/catalog/missingData.ts';
+import { describeHistory } from '../backup/catalog/storageSource.ts';
 import { copiesOf } from '../backup/destinations.ts';
+import { hasCloneFailed } from '../restore/planner.ts';
+import { queuedRestores } from '../restore/queue.ts';
 import { withRestore } from '../restore/state.ts';
-import type { OwnDataStep } from '../restore/types.ts';
 
 const USE_COPY = editSpec(
   'to recover from a copy while the storage is unreachable, set spec.dataSource.fallback to true; the database then lacks any writes that the copy has missed',
   'spec.dataSource.fallback',
 );
 
-const withoutSearch = ({ searchesOwnData: _, ...state }: State): State => ({
+const START_EMPTY = editSpec(
+  'if the earlier data is not needed, remove spec.dataSource to start empty; its backups stay',
+  'spec.dataSource',
+);
+
+/** How long the choices stand before the search is repeated. */
+const CHOICES_VALID: Millis = waitingPeriod(MINUTE);
+
+const withoutSearch = ({ searchesOwnData: _, sourceChoices: __, ...state }: State): State => ({
   ...state,
   retries: state.retries.filter(({ action }) => action !== 'findOwnData'),
 });
 
-/** Removing the field gives the search up. */
-export const trackOwnData: StateUpdate = ({ state, desired }) =>
-  state.searchesOwnData && desired.ownData === undefined ? withoutSearch(state) : state;
+/** The database has never served, and waits for a user's correction. Its source may still be changed. */
+export const awaitsSource = (input: PlannerInput): boolean =>
+  input.state.searchesOwnData === true || hasCloneFailed(input);
+
+/** Removing the field gives the search up. After a failed restore, naming another storage begins it again. */
+export const trackOwnData: StateUpdate = (input) => {
+  const { state, desired } = input;
+  if (state.searchesOwnData) return desired.ownData === undefined ? withoutSearch(state) : state;
+  const isOtherStorage = desired.ownData && desired.ownData.storage !== state.restore?.searchedStorage;
+  return isOtherStorage && hasCloneFailed(input) ? { ...state, searchesOwnData: true } : state;
+};
+
+function searchBlock(input: PlannerInput, storage: string): Decision | null {
+  const { state, desired } = input;
+  const failure = retryOf(state, 'findOwnData', 'cluster');
+  const cause = failure?.message ?? state.sourceChoices?.cause;
+  if (cause === undefined) return null;
+  const [first, ...others] = (state.sourceChoices?.points ?? []).map(
+    (point): Remedy => ({
+      action: 'RestoreBackup',
+      backup: point.backup,
+      ...remedyTargetOf(point),
+      description: `start with the data in ${describeHistory(point)}`,
+    }),
+  );
+  const corrections: Block['advice'] = [
+    manual(
+      'correct the spec, the storage or its Secrets; the search is repeated, and the database starts empty if the storage then has no backups of it',
+    ),
+    ...(copiesOf(input).length > 0 && !desired.ownData?.fallback ? [USE_COPY] : []),
+    START_EMPTY,
+  ];
+  return blocked(
+    'DataSourceUnavailable',
+    `${desired.name} has no data, and cannot recover it from ${storage}: ${cause}`,
+    ...(failure || first === undefined ? corrections : ([first, ...others] as const)),
+  );
+}
 
 export const planOwnData: Planner = (input) => {
-  const { state, desired, observed } = input;
+  const { state, desired, observed, now } = input;
   if (!state.searchesOwnData || desired.ownData === undefined) return null;
   const storage = `BackupStorage ${desired.ownData.storage}`;
   if (!observed.hosts.some(({ connected }) => connected))
     return verdict([wait('AgentNotConnected', `waiting for an agent that can search ${storage}`)], true);
-  const failure = retryOf(state, 'findOwnData', 'cluster');
-  const block =
-    failure &&
-    blocked(
-      'DataSourceUnavailable',
-      `${desired.name} has no data, and cannot recover it from ${storage}: ${failure.message}`,
-      manual(
-        'correct the storage or its Secrets; the search is repeated, and the database starts empty if the storage then has no backups of it',
-      ),
-      ...(copiesOf(input).length > 0 && !desired.ownData.fallback ? [USE_COPY] : []),
-      editSpec(
-        'to start empty, remove spec.dataSource; the backups stay, and the status then offers to restore them',
-        'spec.dataSource',
-      ),
-    );
+  const source = queuedRestores(input).find(({ namespaces }) => namespaces.length === 0)?.source;
+  const chosen = source && 'name' in source && { chosen: source.name };
+  const awaitsChoice = !chosen && Math.abs(now - (state.sourceChoices?.at ?? Number.NaN)) < CHOICES_VALID;
   const search = act(
     'Creating',
-    [{ kind: 'findOwnData' }],
+    [{ kind: 'findOwnData', ...chosen }],
     `look for the latest data of ${desired.name} in ${storage}`,
   );
-  return verdict([block, backingOff(input, 'findOwnData', 'cluster') ?? search], true);
+  return verdict(
+    [
+      searchBlock(input, storage),
+      awaitsChoice ? null : (backingOff(input, 'findOwnData', 'cluster') ?? search),
+    ],
+    true,
+  );
 };
 
-export const OWN_DATA_STEPS: StepTable<OwnDataStep> = {
+export const OWN_DATA_STEPS: StepTable<StepOf<'findOwnData'>> = {
   findOwnData: {
     ...BACKGROUND_STEP,
     target: clusterTarget,
-    onSuccess: (before, _, { dataSource }) => {
+    onSuccess: (
+      before,
+      { chosen },
+      { dataSource, searchedStorage, obstacle: cause, recoveryPoints: points = [] },
+      { now },
+    ) => {
       const state = withoutSearch(before);
-      if (dataSource === undefined || !before.searchesOwnData) return state;
+      if (!before.searchesOwnData) return state;
+      if (cause !== undefined) return { ...before, sourceChoices: { cause, points, at: now } };
+      const found = definedFields({ dataSource, searchedStorage });
+      if (awaitsClone(state)) return withRestore(state, found);
+      if (dataSource === undefined) return state;
       // Backups begin after the cutover, so a migration in the spec has finished. Its pause of TTLs goes with it.
       const { migration: __, restore: ___, ...recovering } = state;
-      return withRestore(recovering, { initialRestore: 'pending', dataSource });
+      return withRestore(recovering, {
+        initialRestore: chosen === undefined ? 'pending' : 'queued',
+        ...found,
+      });
     },
   },
 };

@@ -10,6 +10,7 @@ import type { State } from '../../core/types.ts';
 import { snapshotWait, stallAdvice } from '../backup/snapshots/snapshots.ts';
 import { isContinuous } from '../backup/state.ts';
 import { awaitsResume, isUnreachable } from './members.ts';
+import { continuationObstacle } from './origin.ts';
 import { formatTime, selects } from './source.ts';
 import type { AcceptedRestore } from './types.ts';
 
@@ -87,13 +88,25 @@ function staysDown(input: PlannerInput, view: MemberView): boolean {
   return isUnreachable(input, view) || (database === null && hasPrimary);
 }
 
-/**
- * For the plan and the result of a restore. It ends the restorable range, and with a recovery window only a snapshot begins
- * the next one. Null unless that snapshot must wait for a member that is down.
- */
-export function unprotectedWarning(input: PlannerInput): string | null {
-  const storage = input.desired.backup?.storage;
-  if (storage === undefined || !isContinuous(input) || awaitsResume(input)) return null;
+/** For the plan and the result of a restore. Null unless its later writes must wait for a new backup. */
+export function unprotectedWarning(
+  input: PlannerInput,
+  request: AcceptedRestore,
+  planned = false,
+): string | null {
+  const { storage, pitr } = input.desired.backup ?? {};
+  if (storage === undefined || !pitr) return null;
+  const cause = isContinuous(input)
+    ? continuationObstacle(input, request)
+    : 'the database has no recovery window';
+  if (cause === null) return null;
+  const note = `later writes are not protected until the next base backup has finished, because ${cause}`;
+  return snapshotDelay(input, storage) ?? (planned ? note : null);
+}
+
+/** Null unless the next snapshot must wait for a member that is down. */
+function snapshotDelay(input: PlannerInput, storage: string): string | null {
+  if (!isContinuous(input) || awaitsResume(input)) return null;
   const down = input.all.filter((view) => staysDown(input, view)).map(({ member }) => member.name);
   if (down.length === 0 || snapshotWait(input, storage) === null) return null;
   const advice = stallAdvice(input, storage);

@@ -1,5 +1,6 @@
 /** Plans the steps of the active restore, and decides when a queued one begins. */
 
+import { compareSeries } from '../../../../model/mongodb/series.ts';
 import type { Remedy } from '../../../../model/remedies/remedy.ts';
 import { restoreStopsBackups } from '../../core/activity/restore.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
@@ -112,20 +113,31 @@ export function holdOf(input: Pick<PlannerInput, 'state' | 'observed'>): Restore
   };
 }
 
-/** The restore has failed, and its storage or a Secret has changed since. No application has had access, so it replaces no writes. */
+/** The restore has failed, and the spec, its storage or a Secret has changed since. No application has had access, so it replaces no writes. */
 function deservesRetry(input: PlannerInput): boolean {
-  const {
-    initialRestore,
-    hold,
-    active,
-    cloneAttempt,
-    dataSource = input.desired.clone,
-  } = input.state.restore ?? {};
-  const revision = input.observed.backup?.sourceRevision;
-  const hasFailed = initialRestore === 'queued' && hold?.reason === 'RestoreFailed';
-  const isIdle = active === undefined && queuedRestores(input).length === 0;
-  const hasChanged = revision !== undefined && revision !== (cloneAttempt?.sourceRevision ?? revision);
-  return hasFailed && isIdle && hasChanged && dataSource !== undefined;
+  const { state, desired, observed } = input;
+  const { cloneAttempt, dataSource = desired.clone } = state.restore ?? {};
+  const revision = observed.backup?.sourceRevision;
+  const { sourceRevision = revision, generation = desired.generation } = cloneAttempt ?? {};
+  const hasChanged =
+    revision !== undefined && (revision !== sourceRevision || generation !== desired.generation);
+  // The restore would be refused for the version that the members are leaving.
+  const isUpgrading = state.members.some(
+    ({ deployedVersion, stage }) =>
+      stage === 'upgrading' || compareSeries(deployedVersion ?? desired.version, desired.version) < 0,
+  );
+  return hasCloneFailed(input) && hasChanged && !isUpgrading && dataSource !== undefined;
+}
+
+/** No other restore is under way. */
+export function hasCloneFailed(input: PlannerInput): boolean {
+  const { initialRestore, active } = input.state.restore ?? {};
+  return (
+    initialRestore === 'queued' &&
+    holdOf(input)?.reason === 'RestoreFailed' &&
+    active === undefined &&
+    queuedRestores(input).length === 0
+  );
 }
 
 export const planClone: Planner = (input) => {
@@ -134,7 +146,9 @@ export const planClone: Planner = (input) => {
   if (!isDue) return null;
   const sourceRevision = input.observed.backup?.sourceRevision;
   const number = restore?.initialRestore === 'pending' ? 1 : (restore?.cloneAttempt?.number ?? 0) + 1;
-  const attempt = sourceRevision !== undefined && { attempt: { number, sourceRevision } };
+  const attempt = sourceRevision !== undefined && {
+    attempt: { number, sourceRevision, generation: input.desired.generation },
+  };
   const queue = act('Restoring', [{ kind: 'queueClone', ...attempt }], 'restore spec.dataSource');
   return verdict([backingOff(input, 'queueClone', 'cluster') ?? queue]);
 };

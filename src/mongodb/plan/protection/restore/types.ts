@@ -368,6 +368,8 @@ export interface RestoreState {
   readonly interrupted?: InterruptedRestore | undefined;
   /** The source that the search for the database's own data has found, or that of a clone that must run again after a state restore. */
   readonly dataSource?: DataSource | undefined;
+  /** The storage that `spec.dataSource` named at that search. */
+  readonly searchedStorage?: string;
   /** Results that the Restore objects do not show yet. */
   readonly ended?: readonly EndedRestore[];
   readonly hold?: RestoreHold | undefined;
@@ -381,14 +383,17 @@ export interface RestoreState {
   readonly cloneAttempt?: CloneAttempt;
 }
 
-export interface OwnDataStep {
-  readonly kind: 'findOwnData';
-}
+export type OwnDataStep =
+  /** `chosen` is the Backup that a user's Restore names. */
+  | { readonly kind: 'findOwnData'; readonly chosen?: string }
+  | { readonly kind: 'compareVolume'; readonly member: string };
 
 interface CloneAttempt {
   readonly number: number;
   /** As in `ObservedBackups`, when it was queued. */
   readonly sourceRevision: string;
+  /** Of the spec. Absent before 0.7.0. */
+  readonly generation?: number;
 }
 
 /** The other stages only wait. */

@@ -202,7 +202,7 @@ function otherSources({ state, desired }: PlannerInput): readonly Remedy[] {
     return [manual('restore a backup of another database, or one imported from its storage')];
   const { backup, namespace = desired.namespace, pointInTime, oplogPosition, pauseExpiry } = source;
   const correct = manual(
-    'correct the cause, or clone an earlier time or another backup; after a change of the storage or its Secrets, Belay restores spec.dataSource again',
+    'correct the cause, or clone an earlier time or another backup; after a change of the spec, the storage or its Secrets, Belay restores spec.dataSource again',
   );
   // The remedy's command has no options for these.
   if (namespace !== desired.namespace || pauseExpiry) return [correct];

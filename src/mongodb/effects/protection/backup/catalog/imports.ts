@@ -9,6 +9,8 @@ import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import type { DiscoveredBackup } from '../../../../plan/protection/backup/catalog/discovery.ts';
 import { withListedRange, withRange } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import type { Candidate } from '../../../../plan/protection/backup/catalog/selection.ts';
+import { hasOplog, reachOf } from '../../../../plan/protection/backup/catalog/selection.ts';
+import type { RecoveryPoint } from '../../../../plan/protection/backup/types.ts';
 import type { Work } from '../../../core/work.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
 import { succeeded } from '../storage/storages.ts';
@@ -86,4 +88,20 @@ export async function importBackup(
   const value = wasImported ? backup.status : withRange(known, withListedRange(known, backup.status));
   await store.commit({ status: [{ key: keyOf(existing), uid: existing.metadata.uid, value }] });
   return null;
+}
+
+/** Imports the backup, so that a remedy can name it. */
+export async function offerBackup(
+  store: Store,
+  backup: ReturnType<typeof candidateOf>,
+): Promise<RecoveryPoint> {
+  const object = (await importBackup(store, backup.listed)) ?? backup.listed.existing;
+  return {
+    directory: backup.status.prefix ?? '',
+    backup: backup.name,
+    ...(object && { uid: object.metadata.uid }),
+    time: reachOf(backup),
+    replaysOplog: hasOplog(backup),
+    ...(backup.status.latest && { position: backup.status.latest.position }),
+  };
 }

@@ -19,7 +19,7 @@ export function withNewHistory(state: State, kind: HistoryKind, now: Millis): St
 }
 
 /** A user has chosen the data of a `continued` history, so no earlier data is missing from it. */
-export function withDirectory({ earlierData, ...state }: State, backupPrefix: string): State {
+export function withDirectory({ earlierData, emptyStart: _, ...state }: State, backupPrefix: string): State {
   const mayLackData = earlierData && parseDirectory(backupPrefix).kind !== 'continued';
   const next = { ...state, backupPrefix, ...(mayLackData && { earlierData }) };
   return state.backup ? withBackup(next, { applied: null, profiles: {}, oplogPrunedTo: 0 }) : next;

@@ -1,9 +1,10 @@
 /** Reports a database that began without the data that was backed up under its name, or with an outdated copy of it. */
 
-import { formatMoment, type Millis } from '../../../../../base/units.ts';
+import { DAY, formatMoment, MINUTE, type Millis } from '../../../../../base/units.ts';
 import { manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
 import { runningBackup } from '../../../core/activity/backup.ts';
 import { withTermAbove } from '../../../core/activity/clients.ts';
+import type { StepOf } from '../../../core/decisions.ts';
 import { ended, type OperationRule } from '../../../core/operations/rule.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type PlainCode, type ProblemDraft, problem } from '../../../core/problems.ts';
@@ -21,27 +22,49 @@ const ACCEPT: Remedy = {
   description: 'if the missing data is not needed, continue without it; its backups stay',
 };
 
+/** With an optional `dataSource`, the search is repeated at intervals that double between these. */
+const [FIRST_REPETITION, LAST_REPETITION] = [10 * MINUTE, DAY];
+
+/** A storage may show earlier data only later, as after the correction of its prefix or the return of its files. */
+function isSearchDue(
+  { state: { earlierData, emptyStart }, desired, now }: PlannerInput,
+  places: readonly string[],
+): boolean {
+  if (earlierData !== undefined) return earlierData.missing === undefined;
+  if (emptyStart === undefined) return false;
+  const { at, searched, searchedAt } = emptyStart;
+  const interval = Math.min(Math.max(searchedAt - at, FIRST_REPETITION), LAST_REPETITION);
+  const isStale = desired.ownData !== undefined && Math.abs(now - searchedAt) >= interval;
+  return isStale || places.some((place) => !searched.includes(place));
+}
+
 /** Only a destination has the oplog, so the search waits for one. */
 export function searchSteps(input: PlannerInput): readonly BackupStep[] {
   const { state, desired, observed } = input;
-  if (state.earlierData === undefined || state.earlierData.missing !== undefined) return [];
   if (state.replicaSets.some(({ stage }) => stage === 'bootstrap')) return [];
-  const names = [...(observed.backup?.storages.keys() ?? [])];
-  const storages = names.filter((name) => storageObstacle(input, name) === null);
-  return storages.some((name) => desired.backup === undefined || destinationNames(input).includes(name))
-    ? [{ kind: 'findEarlierData', database: desired.name, storages }]
+  const working = [...(observed.backup?.storages ?? [])].filter(
+    ([name]) => storageObstacle(input, name) === null,
+  );
+  const storages = working.map(([name]) => name);
+  const places = working.map(([, { location }]) => location.slice(0, location.lastIndexOf('/')));
+  return isSearchDue(input, places) &&
+    storages.some((name) => desired.backup === undefined || destinationNames(input).includes(name))
+    ? [{ kind: 'findEarlierData', database: desired.name, storages, places }]
     : [];
 }
 
 export function withSearchResult(
   { earlierData, ...state }: State,
-  database: string,
+  { database, places = [] }: StepOf<'findEarlierData'>,
   missing: readonly RecoveryPoint[],
   now: Millis,
 ): State {
   if (missing.length > 0 || earlierData?.outdated)
     return withNewHistory({ ...state, earlierData: { ...earlierData, missing } }, 'unrestored', now);
-  return earlierData?.source?.database === database ? withNewHistory(state, 'continued', now) : state;
+  if (earlierData?.source)
+    return earlierData.source.database === database ? withNewHistory(state, 'continued', now) : state;
+  const { at = now, searched = [] } = state.emptyStart ?? {};
+  return { ...state, emptyStart: { at, searched: [...new Set([...searched, ...places])], searchedAt: now } };
 }
 
 /** The fields of a RestoreBackup remedy that replay all the saved oplog. */
@@ -63,11 +86,12 @@ function rejectionOf({ observed }: PlannerInput, { uid = '' }: RecoveryPoint): s
 function describeStart(
   name: string,
   { source, outdated, missing = [] }: EarlierData,
+  isWaiting: boolean,
 ): { readonly code: PlainCode; readonly text: string } {
   const histories = missing.map(describeHistory).join(' and ');
   if (outdated !== undefined) {
     const places = histories || outdated.directories.map(({ directory }) => directory).join(' and ');
-    const text = `${name} started from outdated data, and lacks writes that are backed up in ${places}`;
+    const text = `${name} ${isWaiting ? 'does not start, because it has outdated volumes' : 'started from outdated data'}, and lacks writes that are backed up in ${places}`;
     return { code: 'StartedOutdated', text };
   }
   const start = source ? `from a backup in ${source.directory}` : 'empty';
@@ -105,7 +129,7 @@ export function missingDataProblems(input: PlannerInput): readonly ProblemDraft[
       description: `replace the current data with the data in ${describeHistory(point)}`,
     }),
   );
-  const { code, text } = describeStart(desired.name, earlierData);
+  const { code, text } = describeStart(desired.name, earlierData, state.volumeComparison !== undefined);
   return [
     {
       conditionStatus: 'True',

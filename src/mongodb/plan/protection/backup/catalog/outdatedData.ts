@@ -2,7 +2,7 @@
 
 import type { Millis } from '../../../../../base/units.ts';
 import { parseDirectory } from '../../../../../protocol/backupDirectory.ts';
-import type { ComparisonFacts } from '../../../../../protocol/comparison.ts';
+import type { ComparisonFacts, LaterWrites } from '../../../../../protocol/comparison.ts';
 import { isLaterHistory } from '../../../../../protocol/dataDirectory.ts';
 import { restoreStopsBackups } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
@@ -26,7 +26,7 @@ export const isComparing = (input: PlannerInput): boolean =>
   comparisonsOf(input).some(({ state }) => state === 'pending');
 
 /** Null if the storage has no later data, or a user has replaced that data with a restore. */
-export function outdatedDataIn(state: State, comparisons: readonly ComparisonFacts[]): OutdatedData | null {
+export function outdatedDataIn(state: State, comparisons: readonly LaterWrites[]): OutdatedData | null {
   const { backupPrefix, restore } = state;
   const sinceOf = (directory: string): number => parseDirectory(directory).since;
   const parent = backupPrefix.slice(0, backupPrefix.lastIndexOf('/'));

@@ -42,7 +42,7 @@ function choose(
 
 const refusal = (cause: string, ...choices: string[]): unknown => ({
   cause: expect.stringContaining(cause),
-  choices: choices.map((name) => expect.stringMatching(`^${name} `)),
+  choices: choices.map((name) => expect.objectContaining({ name })),
 });
 
 test('a database starts empty only if the storage has no directory of it', () => {

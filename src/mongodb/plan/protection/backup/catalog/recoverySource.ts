@@ -17,11 +17,14 @@ export interface EarlierBackups<T extends Candidate> {
   readonly adopted?: readonly string[];
 }
 
-export interface RecoveryRefusal {
+export interface RecoveryRefusal<T extends Candidate = Candidate> {
   readonly cause: string;
-  /** The backups that can be restored instead, each as `NAME (as of TIME)`. */
-  readonly choices: readonly string[];
+  /** The backups that can be restored instead. */
+  readonly choices: readonly T[];
 }
+
+export const describeChoice = (backup: Candidate): string =>
+  `${backup.name} (as of ${formatMoment(reachOf(backup))})`;
 
 const MAX_CHOICES = 4;
 
@@ -98,13 +101,12 @@ function chooseNamed<T extends Candidate>({ backups }: EarlierBackups<T>, name: 
 export function chooseRecoverySource<T extends Candidate>(
   found: EarlierBackups<T>,
   name?: string,
-): Result<T | null, RecoveryRefusal> {
+): Result<T | null, RecoveryRefusal<T>> {
   if (found.directories.length === 0 && name === undefined) return ok(null);
   const chosen = name === undefined ? chooseLatest(found) : chooseNamed(found, name);
   if (chosen.ok) return chosen;
   const choices = latestHistories(found.backups, found.namespace)
     .flatMap(({ backups }) => furthestUsable(backups) ?? [])
-    .slice(0, MAX_CHOICES)
-    .map((backup) => `${backup.name} (as of ${formatMoment(reachOf(backup))})`);
+    .slice(0, MAX_CHOICES);
   return err({ cause: chosen.error, choices });
 }

@@ -214,7 +214,7 @@ function versionProblem(
   state: State,
 ): string | null {
   const versions = state.members.map((member) => member.deployedVersion ?? version);
-  const clone = `clone it into a database with version "${seriesOf(source.version)}"`;
+  const clone = `${state.searchesOwnData ? 'set spec.version to' : 'clone it into a database with version'} "${seriesOf(source.version)}"`;
   const series = sharded && versions.map((each) => shardedSnapshotProblem(each)).find(Boolean);
   if (series) return `${series}; ${clone}`;
   // A snapshot brings its own FCV. Its files were not shut down cleanly, which a downgrade would need.
