@@ -92,8 +92,8 @@ export const ownDataFinder =
     if (source === null) return null;
     // After a failed restore, the members exist, and have their certificates.
     const isFirst = !awaitsClone(search.state);
-    if (isFirst) refuseUnfitSpec(search, source);
     if (isFirst && kubernetes === undefined) await refuseRunningMembers(deps, search, source);
+    if (isFirst) refuseUnfitSpec(search, source);
     // In Kubernetes, the original names belong to the Backup resources.
     const backup = await importSource(deps, source, { keepsNames: kubernetes !== undefined });
     if (isFirst && kubernetes === undefined)

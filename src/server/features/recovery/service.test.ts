@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { desired } from '../../../../test/support/plan/fixtures.ts';
 import {
   backedUp,
   MAIN,
@@ -12,6 +13,7 @@ import {
 import { secret } from '../../../base/secret.ts';
 import { MINUTE } from '../../../base/units.ts';
 import type { HostReport } from '../../../channel/agents.ts';
+import { initialState } from '../../../mongodb/plan/core/state.ts';
 import { inherit } from './inheritance.ts';
 import { ownDataFinder } from './ownData.ts';
 
@@ -34,7 +36,11 @@ async function lose(rig: RecordRig): Promise<void> {
 
 const findOwnData = (rig: RecordRig, namespace: string) =>
   ownDataFinder(rig.api.deps)(
-    { desired: { namespace, name: 'shop' }, reading: { hosts: [] } } as never,
+    {
+      desired: desired({ namespace, name: 'shop' }),
+      state: initialState(desired()),
+      reading: { hosts: [] },
+    } as never,
     'main',
   );
 

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { desired, host, observed } from '../../../../../test/support/plan/fixtures.ts';
 import type { Outcome } from '../../../../base/result.ts';
+import { HOUR } from '../../../../base/units.ts';
 import { awaitsCutover } from '../../core/activity/migration.ts';
 import type { StepResult } from '../../core/decisions.ts';
 import { initialState } from '../../core/state.ts';
@@ -9,6 +10,7 @@ import type { Desired, State } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
 import { applyOutcome, startStep } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
+import { searchSteps } from '../backup/catalog/missingData.ts';
 import { catalogProblems } from '../backup/catalog/problems.ts';
 import { withRestore } from '../restore/state.ts';
 
@@ -78,4 +80,59 @@ test('a failed restore of the source is repeated once after each change of its s
     return db.perform().flatMap((step) => (step.kind === 'queueClone' ? step.attempt?.number : []));
   };
   expect(['wrong', 'corrected', 'corrected'].map(attemptsWith)).toEqual([[], [2], []]);
+});
+
+test('each history is offered as a restore, and none of the remedies starts empty', () => {
+  const point = (backup: string) => ({
+    directory: `default/${backup}`,
+    backup,
+    time: 0,
+    replaysOplog: false,
+  });
+  const state = searched({
+    kind: 'done',
+    result: { obstacle: 'several', recoveryPoints: ['a', 'b'].map(point) },
+  });
+  expect(planOf(state)).toMatchObject({
+    act: null,
+    blocks: [
+      {
+        advice: [
+          { action: 'RestoreBackup', backup: 'a' },
+          { action: 'RestoreBackup', backup: 'b' },
+        ],
+      },
+    ],
+  });
+  const named = desired({ clone: SOURCE });
+  expect(advance(state, named, world, 0).restore?.initialRestore).toBe('pending');
+});
+
+test('a failed restore of the source is repeated after an edit of the spec, and another storage is searched first', () => {
+  const db = new BackupFixture();
+  db.observed = { backup: { ...db.scene().observed.backup!, sourceRevision: 'same' } };
+  db.state = withRestore(db.state, {
+    ...{ initialRestore: 'queued', dataSource: SOURCE, searchedStorage: 'old' },
+    cloneAttempt: { number: 1, sourceRevision: 'same', generation: db.desired.generation },
+    hold: { reason: 'RestoreFailed', message: 'out of memory', namespaces: [] },
+  });
+  const kinds = () => db.steps().map(({ kind }) => kind);
+  expect(kinds()).not.toContain('queueClone');
+  db.desired = { ...db.desired, generation: db.desired.generation + 1 };
+  expect(kinds()).toContain('queueClone');
+  db.desired = { ...db.desired, ...OWN };
+  expect(kinds()).toEqual(['findOwnData']);
+});
+
+test('after an empty start, each new place is searched, and later the same place again', () => {
+  const db = new BackupFixture();
+  db.state = { ...db.state, earlierData: {} };
+  const searches = () => db.perform(searchSteps(db.scene())).length;
+  expect([searches(), searches()]).toEqual([1, 0]);
+  db.storage = { location: '/corrected/orders' };
+  expect([searches(), searches()]).toEqual([1, 0]);
+  expect(db.state.emptyStart?.searched).toContain('/corrected');
+  db.desired = { ...db.desired, ...OWN };
+  db.now += HOUR;
+  expect([searches(), searches()]).toEqual([1, 0]);
 });

@@ -85,6 +85,7 @@ export function sourceOf(
     physical: backup.spec.type === 'physical',
     ...(snapshot && { snapshot: { id: snapshot.id, filesBytes: snapshot.restoredBytes } }),
     ...(status.continuous && { continuous: true }),
+    ...(status.continuous && snapshot?.term && { term: snapshot.term }),
     ...(status.continues && { snapshotTime: Date.parse(status.continues.snapshotTime) }),
     storage,
     prefix,

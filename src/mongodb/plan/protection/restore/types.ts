@@ -28,6 +28,8 @@ export interface RestoreSource extends StoredName {
   readonly snapshot?: { readonly id: string; readonly filesBytes: Bytes };
   /** Its oplog is in the archive. */
   readonly continuous?: true;
+  /** Of a snapshot of a recovery window: the election term of its last write. */
+  readonly term?: number;
   /** For a continuation: the time of the snapshot that has the files. */
   readonly snapshotTime?: Millis;
   /** The BackupStorage, and the source database's directory on it. */

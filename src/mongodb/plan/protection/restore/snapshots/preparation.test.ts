@@ -350,3 +350,8 @@ test("a failed restore reports the damage that a member found, and not another m
   f.report([1], { ...FAILED, fault: 'source', cause });
   expect(f.status).toMatchObject({ state: 'Failed', cause });
 });
+
+test("the prepared data begins in a later term than its source's, which the database may never have seen", () => {
+  const term = 2_000_000_000;
+  expect(new Fixture({ source: { ...SOURCE, term } }).preparation.epoch).toBeGreaterThan(term);
+});

@@ -8,6 +8,7 @@ import { check } from '../../../../../base/error.ts';
 import { hash } from '../../../../../base/rng.ts';
 import { type Bytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import type { OplogFileUse } from '../../../../../model/kinds/oplogFile.ts';
+import { EPOCH_STEP } from '../../../../../protocol/dataDirectory.ts';
 import type { ReplSetConfig } from '../../../../../protocol/facts.ts';
 import {
   type ClusterSeed,
@@ -132,7 +133,8 @@ export function startPreparation(
   candidates: readonly MemberView[],
   checkOnly = false,
 ): State {
-  const epoch = nextEpoch(input);
+  // A later replay across this restore needs rising terms, and a new database does not know those of its source.
+  const epoch = Math.max(nextEpoch(input), (request.source?.term ?? 0) + EPOCH_STEP);
   const sets = setsToPrepare(input, request.source);
   const views = candidates.filter(({ member }) => sets.includes(member.replicaSet));
   const [config, ...shards] = sets.map((set, position): ReplSetConfig => {
