@@ -96,7 +96,8 @@ class Run {
       await this.#restores.checkOffered();
       if (rng.chance(0.5)) await this.#stopAll();
       for (let left = switchesData ? rng.below(4) : 0; left > 0; left--) {
-        world().failsSnapshots = rng.chance(0.7);
+        // A continuation needs a first snapshot.
+        world().failsSnapshots = rng.chance(0.7) && this.#restores.count > 0;
         await switches.play(() => this.#event(AFTER_SWITCH, 15 * SECOND));
         await this.#untilCurrent();
         await this.#restores.checkOffered();
