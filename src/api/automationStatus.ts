@@ -46,6 +46,7 @@ const SUMMARY = {
   version: true,
   votes: true,
   nearlyFullBytes: true,
+  neededVolumeBytes: true,
 } as const;
 
 const belay = mongodbStatusSchema

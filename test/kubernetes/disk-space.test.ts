@@ -86,8 +86,8 @@ describe.skipIf(ownCluster() === undefined)('a small volume', () => {
     expect(await requested()).toBe('2Gi');
     await fillUpTo(350);
     const message = await until('the refusal', async () => {
-      const { status } = await belay.get('mdb/orders');
-      return status?.phase !== 'Running' && status?.message;
+      const { status } = await belay.get<{ status: { phase: string; warnings?: string[] } }>('mdb/orders');
+      return status.phase === 'Running' && status.warnings?.find((text) => text.includes('Cannot expand'));
     });
     expect(message).toMatch(/allowVolumeExpansion.*spec\.storage\.maxSize/);
     await kubectl(['patch', `storageclass/${CLASS}`, '-p', 'allowVolumeExpansion: true']);

@@ -29,7 +29,7 @@ export const copiedFields = <T extends { readonly [field in CopiedField]?: unkno
 
 export type MemberSummary = Pick<
   MemberStatus,
-  'name' | 'replicaSet' | 'state' | 'health' | 'version' | 'votes' | 'nearlyFullBytes'
+  'name' | 'replicaSet' | 'state' | 'health' | 'version' | 'votes' | 'nearlyFullBytes' | 'neededVolumeBytes'
 >;
 
 /** Without lag and times, which would make every poll a write to Kubernetes. */
@@ -41,6 +41,7 @@ export const memberSummary = ({
   version,
   votes,
   nearlyFullBytes,
+  neededVolumeBytes,
 }: MemberStatus): MemberSummary => ({
   name,
   replicaSet,
@@ -49,4 +50,5 @@ export const memberSummary = ({
   version,
   votes,
   nearlyFullBytes,
+  neededVolumeBytes,
 });

@@ -98,6 +98,10 @@ export const memberStatusSchema = z.strictObject({
     .string()
     .optional()
     .describe('sendKeyFile, sendX509 or x509, as the process reports it. Absent for keyFile, or if unknown.'),
+  neededVolumeBytes: z
+    .number()
+    .optional()
+    .describe('Size to which the volume must grow for the snapshot of spec.dataSource, in bytes.'),
   nearlyFullBytes: z
     .number()
     .optional()

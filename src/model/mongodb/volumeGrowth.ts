@@ -13,13 +13,25 @@ export const nearlyFullBytes = (
 ): Bytes | undefined =>
   space && space.freeBytes < space.totalBytes * GROW_BELOW_FREE ? space.totalBytes : undefined;
 
-/** The size for all volumes of a replica set, which hold the same data. Each has its size, and the result of `nearlyFullBytes`. */
-export function grownSize(
-  volumes: readonly { readonly bytes: Bytes; readonly nearlyFullBytes: Bytes | undefined }[],
-  maxBytes: Bytes,
-): Bytes {
-  const wanted = volumes.map(({ bytes, nearlyFullBytes = 0 }) =>
-    nearlyFullBytes >= bytes * LEAST_FILE_SYSTEM ? Math.ceil((bytes * GROWTH) / GIB) * GIB : bytes,
-  );
+const enlarged = (bytes: Bytes): Bytes => Math.ceil((bytes * GROWTH) / GIB) * GIB;
+
+/** A size that leaves room beside this much data; undefined if the data exceeds the largest volume. */
+export const sizeToHold = (bytes: Bytes, maxBytes: Bytes): Bytes | undefined =>
+  bytes < maxBytes ? Math.min(maxBytes, enlarged(bytes)) : undefined;
+
+interface Volume {
+  readonly bytes: Bytes;
+  /** It exceeds `bytes` if the provider has rounded the request up. */
+  readonly capacity?: Bytes;
+  readonly nearlyFullBytes?: Bytes | undefined;
+  readonly neededVolumeBytes?: Bytes | undefined;
+}
+
+/** The size for all volumes of a replica set, which hold the same data. */
+export function grownSize(volumes: readonly Volume[], maxBytes: Bytes): Bytes {
+  const wanted = volumes.flatMap(({ bytes, capacity = 0, nearlyFullBytes = 0, neededVolumeBytes = 0 }) => {
+    const size = Math.max(bytes, capacity);
+    return [neededVolumeBytes, nearlyFullBytes >= size * LEAST_FILE_SYSTEM ? enlarged(size) : bytes];
+  });
   return Math.min(maxBytes, Math.max(0, ...wanted));
 }

@@ -14,7 +14,7 @@ import { type Database, describeDatabase } from '../plan/database.ts';
 import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
 import { deferredX509Warnings, isX509Deferred } from '../plan/internalCluster.ts';
 import { configuredSettings } from '../plan/mergeOpsManager.ts';
-import { type Action, nextConfig, type Observed, planWorkloads } from '../plan/next.ts';
+import { type Action, holdsRollout, nextConfig, type Observed, planWorkloads } from '../plan/next.ts';
 import { controllerOf, idOf, type KubeObject } from '../plan/objects.ts';
 import { creationError, missingPods } from '../plan/pods.ts';
 import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
@@ -147,6 +147,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
 
   const plan = planWorkloads(database, context.pods, agent, observed);
   copyDiagnosis(scope, observed.goal);
+  scope.warnings.push(...plan.warnings);
   if (plan.blockedScaleUp !== undefined)
     scope.status['remedies'] = [plan.blockedScaleUp.remedy, ...listAt(scope.status, 'remedies')];
   Object.assign(scope.status, {
@@ -161,7 +162,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   // The maintenance service can only choose the order if it is told about all outdated pods.
   const { restarts } = plan.rollout;
   const grant =
-    restarts.length > 0 && plan.actions.length === 0
+    restarts.length > 0 && !plan.actions.some(holdsRollout)
       ? await restart(scope, project, restarts, observed)
       : undefined;
   const rollout = rolloutOutcome(plan.rollout, grant);
@@ -215,7 +216,7 @@ async function perform(scope: Scope, action: Action, observed: Observed): Promis
     case 'apply':
       return scope.apply(action.object);
     case 'expand':
-      return expand(scope, action.object, action.size);
+      return expand(scope, action);
     case 'orphan':
       await scope.writer.delete(action.object, 'Orphan');
       return scope.event('Normal', 'VolumeResizing', `Recreating ${subject} without restarting its pods`);
@@ -226,7 +227,8 @@ async function perform(scope: Scope, action: Action, observed: Observed): Promis
   }
 }
 
-async function expand(scope: Scope, claim: KubeObject, storage: string): Promise<void> {
+async function expand(scope: Scope, action: Extract<Action, { type: 'expand' }>): Promise<void> {
+  const { object: claim, size: storage, automatic } = action;
   const subject = `PersistentVolumeClaim ${claim.metadata.name} to ${storage}`;
   try {
     scope.context.cache.record(
@@ -236,7 +238,10 @@ async function expand(scope: Scope, claim: KubeObject, storage: string): Promise
     if (!hasStatus(error, 403)) throw error;
     const fix =
       'set allowVolumeExpansion in its StorageClass or raise the quota, or else revert the size or spec.storage.maxSize';
-    throw new Halt(failed('Refused', `Cannot expand ${subject}: ${messageOf(error)}; ${fix}`));
+    const message = `Cannot expand ${subject}: ${messageOf(error)}; ${fix}`;
+    if (!automatic) throw new Halt(failed('Refused', message));
+    scope.warnings.push(message);
+    return;
   }
   return scope.event('Normal', 'VolumeResizing', `Expanding ${subject}`);
 }

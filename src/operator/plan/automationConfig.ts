@@ -132,6 +132,9 @@ export function automationConfigOf(
   const belay = {
     ...recordFrom(fieldNames(FORWARDED_FIELDS), (field) => spec[field]),
     persistent: model.persistent,
+    // The restore then waits until the claims have grown.
+    ...(spec['dataSource'] !== undefined &&
+      model.storage.maxSize !== undefined && { storage: { maxSize: model.storage.maxSize } }),
     backup: inputs.backup,
   };
   return {

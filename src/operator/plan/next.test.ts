@@ -217,6 +217,34 @@ test('under spec.storage.maxSize, the claims of a replica set grow together, and
   expect(expansions(['20Gi', '20Gi'], 19.6)).toEqual([]);
 });
 
+describe('automatic growth of a claim', () => {
+  const db = database({ storage: { size: '5Gi', maxSize: '200Gi' } });
+  function planFor(request: string, member: object, conditions: object[] = []) {
+    const observed = settled(db);
+    const claim = object('PersistentVolumeClaim', 'data-db-0', {
+      spec: { resources: { requests: { storage: request } } },
+      status: { capacity: { storage: '10Gi' }, conditions },
+    });
+    const belay = { ...observed.goal.belay!, memberStates: [{ name: 'db-0', ...member }] };
+    return plan(db, { ...observed, goal: { ...observed.goal, belay }, claims: [claim] });
+  }
+
+  test.each([
+    ['starts from a capacity that the provider rounded up', { nearlyFullBytes: 9.8 * 2 ** 30 }, '15Gi'],
+    ['makes room for a snapshot', { neededVolumeBytes: 150 * 2 ** 30 }, '150Gi'],
+  ])('%s', (_, member, size) => {
+    expect(planFor('5Gi', member)).toMatchObject({ actions: [{ size }], outcome: { phase: 'Running' } });
+  });
+
+  test('warns with the cause while it waits', () => {
+    const condition = { type: 'ControllerResizeError', status: 'True', message: 'wait 6 hours' };
+    expect(planFor('15Gi', {}, [condition])).toMatchObject({
+      warnings: [expect.stringContaining('15Gi yet (ControllerResizeError: wait 6 hours)')],
+      outcome: { phase: 'Running' },
+    });
+  });
+});
+
 test('B2.9 expands claims, waits for their capacity, then orphans the StatefulSet', () => {
   const large = database({ podSpec: volume('2Gi') });
   const withClaim = (request: string, capacity: string): Observed => ({

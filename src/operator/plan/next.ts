@@ -31,7 +31,7 @@ import { servicesOf } from './services.ts';
 import type { Claim, StatefulSet } from './shapes.ts';
 import { type AgentSettings, type PodDefaults, statefulSetOf } from './statefulSet.ts';
 import { failed, Halt, type Outcome, pending, ready } from './status.ts';
-import { expansionOf, keepsTemplates, storedTemplates } from './volumes.ts';
+import { expansionOf, expansionWarning, keepsTemplates, storedTemplates } from './volumes.ts';
 
 export interface Observed extends Deployment {
   /** Hostnames of the registered agents. Belay accepts processes before their agents register. */
@@ -46,7 +46,15 @@ export interface Observed extends Deployment {
 export type Action =
   | { readonly type: 'apply'; readonly object: Manifest }
   | { readonly type: 'delete' | 'orphan'; readonly object: KubeObject }
-  | { readonly type: 'expand'; readonly object: KubeObject; readonly size: string };
+  | {
+      readonly type: 'expand';
+      readonly object: KubeObject;
+      readonly size: string;
+      readonly automatic: boolean;
+    };
+
+/** A refused automatic expansion is tried again and again, and must not delay other changes. */
+export const holdsRollout = (action: Action): boolean => action.type !== 'expand' || !action.automatic;
 
 interface Plan {
   readonly actions: readonly Action[];
@@ -54,6 +62,7 @@ interface Plan {
   readonly notReady: readonly NotReady[];
   /** Names of the StatefulSets whose volumes are being expanded. */
   readonly resizing: readonly string[];
+  readonly warnings: readonly string[];
   /** The outdated pods that stay because of their claims. */
   readonly holds: readonly Hold[];
   readonly blockedScaleUp: BlockedScaleUp | undefined;
@@ -143,6 +152,7 @@ export function planWorkloads(
     rollout: agent.isBelay ? rollout : { ...rollout, restarts: [], awaited: [] },
     notReady: sets.flatMap((set) => set.notReady),
     resizing: sets.flatMap(({ resizing }) => resizing),
+    warnings: sets.flatMap(({ warnings }) => warnings),
     holds: sets.flatMap(({ holds }) => holds),
     blockedScaleUp: workloads.flatMap((workload) => blockedScaleUp(database, workload) ?? [])[0],
   };
@@ -154,7 +164,7 @@ function planGroup(
   group: Group,
   wanted: Manifest,
   observed: Observed,
-): Pick<Plan, 'actions' | 'notReady' | 'resizing' | 'holds'> & { readonly workload?: Workload } {
+): Pick<Plan, 'actions' | 'notReady' | 'resizing' | 'warnings' | 'holds'> & { readonly workload?: Workload } {
   const set = named(observed.statefulSets, group.name);
   const pods = observed.pods
     .filter(({ metadata }) => metadata.labels?.[STATEFULSET_LABEL] === group.name)
@@ -170,12 +180,13 @@ function planGroup(
     pods.some((pod) => pod.metadata.name === hold.pod && set && isObserved(set) && !isUpdated(set, pod)),
   );
   const state = notReady(group.name, group.size, set, pods);
-  const idle = { holds, resizing: [], notReady: state === undefined ? [] : [state] };
+  const idle = { holds, resizing: [], warnings: [], notReady: state === undefined ? [] : [state] };
   if (set === undefined || isDeleting(set)) return { ...idle, actions: [{ type: 'apply', object: desired }] };
 
   const members = reportedIn(observed.goal.belay).memberStates;
   const { claims, templateOutdated } = expansionOf(database, group, set, observed.claims, members);
-  const resizing = templateOutdated || claims.length > 0 ? [group.name] : [];
+  const hasSizeOfSpec = claims.every(({ automatic }) => automatic);
+  const resizing = templateOutdated || !hasSizeOfSpec ? [group.name] : [];
   // Other changes go ahead while the claims grow.
   const object =
     templateOutdated || keepsTemplates(database, group, set)
@@ -183,16 +194,17 @@ function planGroup(
       : desired;
   const applied = isApplied(set, object, observed.accepted);
   // Only once the API server has accepted the rest of the spec can it be trusted to accept the new StatefulSet.
-  if (applied && templateOutdated && claims.length === 0)
+  if (applied && templateOutdated && hasSizeOfSpec)
     return { ...idle, resizing, actions: [{ type: 'orphan', object: set }] };
   return {
     ...idle,
     resizing,
+    warnings: claims.filter(({ requested }) => requested).map(expansionWarning),
     actions: [
       ...(applied ? [] : [{ type: 'apply', object } as const]),
       ...claims
         .filter(({ requested }) => !requested)
-        .map(({ claim, size }): Action => ({ type: 'expand', object: claim, size })),
+        .map(({ claim, size, automatic }): Action => ({ type: 'expand', object: claim, size, automatic })),
     ],
     ...(applied && isObserved(set) && { workload: { group, set, pods, held } }),
   };
@@ -242,7 +254,7 @@ function outcomeOf(database: Database, plan: Omit<Plan, 'outcome'>, observed: Ob
       'AgentsNotRegistered',
       `Waiting for ${unlisted.size} agents named ${unlisted.name}-N.${unlisted.domain}; registered: ${agents.join(', ') || 'none'}. Check spec.clusterDomain`,
     );
-  return plan.actions.length > 0 || database.groups.some(({ draining }) => draining)
+  return plan.actions.some(holdsRollout) || database.groups.some(({ draining }) => draining)
     ? pending('Updating', 'Updating StatefulSets and Services')
     : ready('Running');
 }

@@ -34,6 +34,7 @@ const statusSchema = z.object({
         state: z.string().optional(),
         votes: z.number().optional(),
         nearlyFullBytes: z.number().optional(),
+        neededVolumeBytes: z.number().optional(),
       }),
     )
     .catch([]),

@@ -18,6 +18,7 @@ import { claimTemplates, DOMAIN_ANNOTATION, TYPE_ANNOTATION } from './statefulSe
 const nameOf = (claim: ClaimTemplate): string => claim.metadata?.name ?? '';
 const requestOf = (claim: ClaimTemplate | undefined): string =>
   String(claim?.spec?.resources?.requests?.storage);
+const capacityOf = (claim: Claim): number => quantity(claim.status?.capacity?.storage);
 export const storedTemplates = (set: StatefulSet): readonly ClaimTemplate[] =>
   set.spec?.volumeClaimTemplates ?? [];
 
@@ -141,6 +142,8 @@ interface Expansion {
     readonly claim: Claim;
     readonly size: string;
     readonly requested: boolean;
+    /** The claim already has the size in the spec, so nothing waits for it. */
+    readonly automatic: boolean;
   }[];
   /** The StatefulSet must be recreated, because its claim templates are immutable. */
   readonly templateOutdated: boolean;
@@ -165,10 +168,24 @@ export function expansionOf(
       const size = automatic > quantity(requestOf(template)) ? sizeText(automatic) : requestOf(template);
       // An unbound claim has no capacity and is expanded after it is bound.
       return own
-        .filter((claim) => quantity(claim.status?.capacity?.storage) < quantity(size))
-        .map((claim) => ({ claim, size, requested: quantity(requestOf(claim)) >= quantity(size) }));
+        .filter((claim) => capacityOf(claim) < quantity(size))
+        .map((claim) => ({
+          claim,
+          size,
+          requested: quantity(requestOf(claim)) >= quantity(size),
+          automatic: capacityOf(claim) >= quantity(requestOf(template)),
+        }));
     }),
   };
+}
+
+/** Says what a requested expansion waits for, in the words of the storage driver. */
+export function expansionWarning({ claim, size }: Expansion['claims'][number]): string {
+  const causes = (claim.status?.conditions ?? [])
+    .filter(({ type, status }) => status === 'True' && type?.includes('Resiz'))
+    .map(({ type, message }) => (message ? `${type}: ${message}` : type));
+  const cause = causes.join('; ') || 'the storage driver has not begun';
+  return `PersistentVolumeClaim ${nameOf(claim)} has not grown to ${size} yet (${cause}); see its events`;
 }
 
 /** Zero without `spec.storage.maxSize`. Only the claims grow, so a new member's claim follows those of its peers. */
@@ -179,8 +196,9 @@ function automaticSize(
 ): number {
   if (model.storage.maxSize === undefined) return 0;
   const volumes = claims.map((claim) => ({
+    ...members.find(({ name }) => `data-${name}` === nameOf(claim)),
     bytes: quantity(requestOf(claim)) || 0,
-    nearlyFullBytes: members.find(({ name }) => `data-${name}` === nameOf(claim))?.nearlyFullBytes,
+    capacity: capacityOf(claim) || 0,
   }));
   return grownSize(volumes, valueOr(parseBytes(model.storage.maxSize), 0));
 }

@@ -1,5 +1,6 @@
 /** Computes the status from one observation and one plan. Steps never set it. */
 
+import { definedFields } from '../../../base/records.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { CONDITION_TYPES, type Condition, type Phase } from '../../../model/schema/meta.ts';
@@ -39,6 +40,7 @@ import { backupReports } from '../protection/backup/problems.ts';
 import { backupSummary } from '../protection/backup/status.ts';
 import { proofProblems, proofSummary } from '../protection/proof/status.ts';
 import { awaitsSource } from '../protection/recovery/ownData.ts';
+import { neededVolumeBytes } from '../protection/restore/snapshots/volumeSize.ts';
 import { advisoryStatus } from './advisories.ts';
 import { blockedCondition, blocksStatus, urgentProblems } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';
@@ -121,7 +123,10 @@ export function status(input: StatusInput): MongoDBStatus {
     readyMembers: counted(all, state, desired).filter((v) => isHealthy(v, all) && !isRefusing(v)).length,
     totalMembers: wantedMembers(desired),
     ...(primary === null ? {} : { primary: primary.member.name }),
-    members: all.map((v) => memberStatus(v, all, input)),
+    members: all.map((v) => ({
+      ...memberStatus(v, all, input),
+      ...definedFields({ neededVolumeBytes: neededVolumeBytes(plannerInput, v) }),
+    })),
     replicaSets: state.replicaSets.map((r) => replicaSetStatus(r, all)),
     ...(balancer === null ? {} : { balancer: balancer === 'off' ? ('off' as const) : ('on' as const) }),
     ...(state.balancer === null ? {} : { balancerBefore: state.balancer.wasEnabled ? 'on' : 'off' }),

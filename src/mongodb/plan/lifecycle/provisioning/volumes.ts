@@ -15,6 +15,7 @@ import {
 import { pendingOf, withMember } from '../../core/state.ts';
 import { componentOf } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
+import { neededVolumeBytes } from '../../protection/restore/snapshots/volumeSize.ts';
 
 /**
  * Expands volumes without touching runtimes or membership. Runs before the planners that need a running process,
@@ -56,11 +57,13 @@ function sizeFor(input: PlannerInput, member: MemberState): number | null {
 }
 
 /** Zero without `spec.storage.maxSize`. */
-function automaticSize({ desired, all }: PlannerInput, { replicaSet }: MemberState): number {
+function automaticSize(input: PlannerInput, { replicaSet }: MemberState): number {
+  const { desired, all } = input;
   if (desired.maxVolumeBytes === undefined) return 0;
-  const volumes = membersIn(all, replicaSet).map(({ member, facts }) => ({
-    bytes: member.volumeBytes ?? 0,
-    nearlyFullBytes: nearlyFullBytes(facts?.volume),
+  const volumes = membersIn(all, replicaSet).map((view) => ({
+    bytes: view.member.volumeBytes ?? 0,
+    nearlyFullBytes: nearlyFullBytes(view.facts?.volume),
+    neededVolumeBytes: neededVolumeBytes(input, view),
   }));
   return grownSize(volumes, desired.maxVolumeBytes);
 }

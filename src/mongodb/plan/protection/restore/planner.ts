@@ -24,6 +24,7 @@ import { isUnreachable } from './members.ts';
 import { isPast } from './methods.ts';
 import { queuedRestores, restoreObstacle } from './queue.ts';
 import { preparationProgress } from './snapshots/preparation.ts';
+import { expansionPending } from './snapshots/volumeSize.ts';
 import { describeSource } from './source.ts';
 import { openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import type { ActiveRestore, RestoreHold, StageStep, StageStepKind } from './types.ts';
@@ -156,6 +157,8 @@ export const planClone: Planner = (input) => {
 /** Runs before the planners that a damaged database blocks, and never blocks them. */
 export const planQueuedRestore: Planner = (input) => {
   const [first] = queuedRestores(input);
+  const expansion = first && expansionPending(input);
+  if (expansion) return verdict([wait('RestoreQueued', `restore ${first.name} waits: ${expansion}`)]);
   const accepted = first && acceptRestore(input, first);
   if (!accepted?.ok) return null;
   const request = accepted.value;

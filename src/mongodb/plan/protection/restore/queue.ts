@@ -32,6 +32,7 @@ import {
   preparationPending,
   startPreparation,
 } from './snapshots/preparation.ts';
+import { expansionPending } from './snapshots/volumeSize.ts';
 import { sourceStatusOf } from './source.ts';
 import type { AcceptedRestore, Preparation, RestoreFailure, RestoreRequest } from './types.ts';
 
@@ -133,6 +134,7 @@ export function rejectRequests(input: PlannerInput): State {
 function rejection(input: PlannerInput, request: RestoreRequest): RestoreFailure | null {
   const { desired, state, now } = input;
   if (desired.deleting !== null) return { message: DELETED };
+  if (expansionPending(input) !== null) return null;
   const preparation = preparationOf(state, request.uid);
   const failure = preparation && preparationFailure(preparation);
   const accepted = acceptRestore(input, request);
@@ -156,7 +158,8 @@ function rejection(input: PlannerInput, request: RestoreRequest): RestoreFailure
 
 export function waitReason(input: PlannerInput, request: RestoreRequest): string | null {
   const accepted = acceptRestore(input, request);
-  return accepted.ok ? restoreObstacle(input, accepted.value) : (accepted.error[0]?.message ?? null);
+  if (accepted.ok) return restoreObstacle(input, accepted.value);
+  return expansionPending(input) ?? accepted.error[0]?.message ?? null;
 }
 
 /** A backup job cannot finish without a primary or without its agent, and takes minutes to time out. */
@@ -189,7 +192,7 @@ function databaseObstacle(input: PlannerInput): string | null {
   if (state.restore?.active !== undefined) return `restore ${state.restore.active.name} is running`;
   if (state.replicaSets.some(({ role, stage }) => role !== 'shardServer' && stage !== 'ready'))
     return 'the database is being created';
-  return null;
+  return expansionPending(input);
 }
 
 /** Why the restore cannot begin now, apart from maintenance locks. */

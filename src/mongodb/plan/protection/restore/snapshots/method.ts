@@ -54,7 +54,11 @@ import { canPrepare, measuredReplay, preparationOf, setsToPrepare, turnLimit } f
 const SPACE_MARGIN: Bytes = 700 * MIB;
 
 /** For all members on this member's host. */
-const spaceNeeded = (input: PlannerInput, view: MemberView, { source, replayBytes = 0 }: Load): Bytes =>
+export const spaceNeeded = (
+  input: PlannerInput,
+  view: MemberView,
+  { source, replayBytes = 0 }: Load,
+): Bytes =>
   neighbours(input, view)
     .flatMap(({ member }) => sourceSetOf(source, member) ?? [])
     .reduce((sum, set) => sum + filesBytesOf(source, set) + replayBytes + SPACE_MARGIN, 0);

@@ -13,6 +13,7 @@ import { restoreStatus } from '../status.ts';
 import type { ActiveRestore, Preparation, RestoreRequest, RestoreSource } from '../types.ts';
 import { preparationNotes, replayNotes } from './method.ts';
 import { preparedDirectory, requestIdOf } from './preparation.ts';
+import { neededVolumeBytes } from './volumeSize.ts';
 
 const SOURCE: RestoreSource = {
   namespace: 'default',
@@ -354,4 +355,29 @@ test("a failed restore reports the damage that a member found, and not another m
 test("the prepared data begins in a later term than its source's, which the database may never have seen", () => {
   const term = 2_000_000_000;
   expect(new Fixture({ source: { ...SOURCE, term } }).preparation.epoch).toBeGreaterThan(term);
+});
+
+function smallClone(maxVolumeBytes: number): Fixture {
+  const f = new Fixture();
+  f.desired = { ...f.desired, maxVolumeBytes };
+  f.state = { ...f.state, restore: { ...f.state.restore, initialRestore: 'queued' } };
+  f.facts(ALL, { volume: { id: 'v', totalBytes: 5 * GIB, freeBytes: 4 * GIB, usedBytes: GIB } });
+  return f;
+}
+
+test('a new database waits until its volumes have grown for the snapshot', () => {
+  const f = smallClone(100 * GIB);
+  expect(neededVolumeBytes(f.scene(), f.scene().all[0]!)).toBe(18 * GIB);
+  expect(f.status).toMatchObject({ state: 'Pending', message: expect.stringContaining('must grow to 18') });
+  f.facts(ALL, disk(50 * GIB));
+  expect(f.next()).toContain('prepareData 0');
+});
+
+test.each([
+  ['beyond the maximum', 8 * GIB, 0],
+  ['that does not come', 100 * GIB, 2 * HOUR],
+])('a new database does not wait for a size %s', (_, max, elapsed) => {
+  const f = smallClone(max);
+  f.now += elapsed;
+  expect(f.status).toMatchObject({ state: 'Failed', message: expect.stringContaining('add disk space') });
 });
