@@ -81,6 +81,7 @@ const usage = named('FleetUsage', {
   operationsPerSecond: number
     .nullable()
     .describe('Of the routers of a sharded cluster, or else of the members.'),
+  connections: number.nullable().describe('Of the same processes.'),
   disk: object({ member: text, totalBytes: number, freeBytes: number })
     .nullable()
     .describe('The fullest disk of the members whose agents are connected.'),

@@ -108,6 +108,8 @@ const storedBackups = object({
   earlierTopologies: record(object(checkedRanges)).exactOptional(),
   /** The highest election term in the saved oplog. */
   highestTerm: number.exactOptional(),
+  /** The size of the directory. Only the top one has it. */
+  bytes: number.exactOptional(),
 });
 export type StoredBackups = z.output<typeof storedBackups>;
 

@@ -3,6 +3,7 @@ import { BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { Secret } from '../base/secret.ts';
 import { type Bytes, MIB } from '../base/units.ts';
+import { rotateLog } from '../system/logRotation.ts';
 
 export interface LogOptions {
   readonly level: 'debug' | 'info' | 'warn' | 'error' | 'silent';
@@ -68,6 +69,11 @@ function lossyDestination(dest: string | number): DestinationStream {
         stream.write('');
       }
       stream.write(line);
+      try {
+        if (typeof dest === 'string') rotateLog(dest, () => stream.reopen());
+      } catch {
+        // The next line tries again.
+      }
     },
   };
 }

@@ -6,6 +6,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,6 +18,7 @@ import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { HOUR } from '../base/units.ts';
 import type { Store } from '../engine/store.ts';
+import { LOG_LIMIT } from '../system/logRotation.ts';
 import { atomicWriteFile } from './files.ts';
 import { makeLog } from './log.ts';
 import { createKeyFile, loadMasterKey } from './master-key.ts';
@@ -322,6 +324,18 @@ describe('files, passwords and log', () => {
     expect(await codeOf(() => atomicWriteFile(path, broken, 0o600))).toBe('FileNotWritable');
     expect(readFileSync(path, 'utf8')).toBe('old');
     expect(readdirSync(join(folder, 'only'))).toEqual(['member.pem']);
+  });
+
+  test('a full log file is rotated, and the next one is private too', () => {
+    const directory = mkdtempSync(join(tmpdir(), 'belay-log-'));
+    const destination = join(directory, 'belay.log');
+    const log = makeLog({ level: 'info', destination });
+    truncateSync(destination, LOG_LIMIT);
+    log.info('last');
+    log.info('first');
+    expect(JSON.parse(readFileSync(destination, 'utf8')).msg).toBe('first');
+    expect(statSync(destination).mode & 0o777).toBe(0o600);
+    rmSync(directory, { recursive: true });
   });
 
   test('S8 a log line has the message, fields and error code, and no secrets', () => {

@@ -186,3 +186,17 @@ export function afterPrefix(prefix: string): string | null {
   const last = prefix.codePointAt(prefix.length - 1) as number;
   return prefix.slice(0, -1) + String.fromCodePoint(last + 1);
 }
+
+/** Every snapshot causes these. */
+const ROUTINE_REASONS = ['BackupStarted', 'BackupSucceeded', 'BackupExpired', 'OplogExpired'];
+
+/** The events that exceed an object's limit. Routine ones go first, unless they are among the newest fifth. */
+export function evictedEvents<Event extends { readonly reason: string }>(
+  newestFirst: readonly Event[],
+  limit: number,
+): readonly Event[] {
+  const { spare = [], needed = [] } = Object.groupBy(newestFirst, ({ reason }, index) =>
+    index >= limit / 5 && ROUTINE_REASONS.includes(reason) ? 'spare' : 'needed',
+  );
+  return [...needed, ...spare].slice(limit);
+}

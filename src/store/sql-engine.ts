@@ -21,6 +21,7 @@ import {
   applyRelease,
   applyStatus,
   EARLIER_CHARS,
+  evictedEvents,
   normalEvent,
   settles,
   subjectOf,
@@ -233,18 +234,14 @@ export async function addEvents(write: Write, events: readonly NewEvent[]): Prom
 async function trimSubject({ tx, limits }: Write, subject: string): Promise<void> {
   const newest = tx
     .selectFrom('events')
-    .select(['at', 'seq'])
+    .select(['id', 'reason'])
     .where('subject', '=', subject)
     .orderBy('at', 'desc')
-    .orderBy('seq', 'desc')
-    .limit(1);
-  if ((await newest.offset(limits.eventsPerObject + limits.slack).executeTakeFirst()) === undefined) return;
-  const { at, seq } = await newest.offset(limits.eventsPerObject).executeTakeFirstOrThrow();
-  await tx
-    .deleteFrom('events')
-    .where('subject', '=', subject)
-    .where((eb) => eb(eb.refTuple('at', 'seq'), '<=', eb.tuple(at, seq)))
-    .execute();
+    .orderBy('seq', 'desc');
+  const excess = newest.limit(1).offset(limits.eventsPerObject + limits.slack);
+  if ((await excess.executeTakeFirst()) === undefined) return;
+  const ids = evictedEvents(await newest.execute(), limits.eventsPerObject).map(({ id }) => id);
+  await tx.deleteFrom('events').where('id', 'in', ids).execute();
 }
 
 /** The newest events, oldest of them first. */

@@ -1,12 +1,14 @@
 // @module-tag health
 /** A member's volume is a small tmpfs. The test resizes it as a CSI driver would. */
 import { randomBytes } from 'node:crypto';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { operate } from '../support/kubernetes/adoption.ts';
 import { clusterPid, ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
+import { snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { run } from '../support/kubernetes/tools.ts';
+import { startS3 } from '../support/s3.ts';
 
 const CLASS = `small-${randomBytes(3).toString('hex')}`;
 const DIRECTORY = `/tmp/${CLASS}`;
@@ -105,5 +107,27 @@ describe.skipIf(ownCluster() === undefined)('a small volume', () => {
     await belay.patch('mdb/orders', { spec: { storage: { maxSize: null } } });
     await belay.phase('mdb/orders', 'Running');
     expect([await requested(), await pod()]).toEqual(['4Gi', before]);
+  });
+
+  test('a recovery expands its new volume until the snapshot fits', { timeout: 600_000 }, async () => {
+    const s3 = await startS3({ address: '10.244.0.1' });
+    onTestFinished(() => s3.close());
+    await onNode(`rm ${DIRECTORY}/ballast`);
+    await belay.apply(...snapshotStorage(s3));
+    const backup = { storage: 'main', recoveryWindow: '1d', proof: { enabled: false } };
+    await belay.patch('mdb/orders', { spec: { backup } });
+    await until('a snapshot', () =>
+      belay.kubectl('get', 'mdb/orders', '-o=jsonpath={.status.backup.latestPosition}'),
+    );
+    await belay.kubectl('delete', 'mdb/orders', CLAIM, '--timeout=5m');
+    await onNode(`find ${DIRECTORY} -mindepth 1 -delete && mount -o remount,size=800m ${DIRECTORY}`);
+    await kubectl(['patch', `pv/${CLASS}`, '-p', 'spec: {claimRef: null, capacity: {storage: 800Mi}}']);
+    const storage = { class: CLASS, size: '800Mi', maxSize: '4Gi' };
+    await belay.apply(mongodb('orders', { members: 1, storage, dataSource: { storage: 'main' } }));
+    await until('the claim', () => requested().catch(() => false));
+    await untilRequested('2Gi');
+    await expandTo(2_048);
+    const client = await belay.connect(await belay.addUser('orders'));
+    expect(await client.db('shop').collection('events').countDocuments()).toBe(400);
   });
 });

@@ -9,6 +9,7 @@ import { checkContinuity, checkLatest, checkLiveData, checkPosition, checkTime }
 import { checkHealth, followLimitRemedies } from './judge/healthy.ts';
 import { checkDeletion, checkOwnerInCharge } from './judge/ownerInCharge.ts';
 import { checkProtection, untilJudged } from './judge/protection.ts';
+import { checkQuiet } from './judge/quiet.ts';
 import { untilAlertsResolve, untilRecovered } from './judge/recovery.ts';
 import { checkSafeRemedies } from './judge/safeRemedies.ts';
 import { Refusal, Violation } from './judge/violation.ts';
@@ -56,6 +57,7 @@ async function playStep(scenario: Scenario, step: Step): Promise<Step> {
   await Promise.all([faultsEnded, ...changes]);
   scenario.say('the events have ended');
   await Promise.all([untilRecovered(scenario, shop), untilRecovered(scenario, other)]);
+  await checkQuiet(scenario, step);
   await checkLiveData(scenario);
   await checkContinuity(scenario);
   await checkSafeRemedies(scenario);

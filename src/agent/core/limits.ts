@@ -1,6 +1,6 @@
 /** The agent's numbers, each with its reason. Times in milliseconds. */
 import { waitingPeriod } from '../../base/periods.ts';
-import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type Bytes, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
 /** First wait before a process that ended is started again … */
 export const RESTART_FIRST: Millis = 500;
@@ -26,10 +26,6 @@ export const STOP_POLL: Millis = 50;
 export const LOG_TAIL: Bytes = 256 * 1024;
 /** Longest reason in a fact. */
 export const MESSAGE_LENGTH = 400;
-/** A log above this size is moved away … */
-export const LOG_LIMIT: Bytes = 64 * MIB;
-/** … and so many old ones are kept. */
-export const LOGS_KEPT = 3;
 
 /** A new process is probed this often until it listens … */
 export const PROBE_FIRST: Millis = 50;

@@ -10,12 +10,12 @@ import type { MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { type Precondition, requireUnchanged } from '../../protocol/precondition.ts';
 import { bounded } from '../../system/clock.ts';
+import { rotateLog, truncateLog } from '../../system/logRotation.ts';
 import { listenerFor } from '../../system/procfs.ts';
 import { FirstElection } from '../core/database/firstElection.ts';
 import { ClientPool } from '../core/database/mongo.ts';
 import { withProbedPeers } from '../core/database/peers.ts';
 import { signal } from '../core/process/launch.ts';
-import { rotateLog } from '../core/process/logRotation.ts';
 import { refuseIfPrimary } from '../features/commands/localRefusals.ts';
 import { MemberCommands } from './commands.ts';
 import type { MemberContext, MemberOptions } from './context.ts';
@@ -311,6 +311,7 @@ export class Member {
     }
     const { pid } = this;
     if (pid !== null) rotateLog(paths.log, () => signal(pid, 'SIGUSR1'));
+    truncateLog(paths.output);
   }
 
   /** Stops the process permanently. An `uncoordinated` stop was not ordered by the control plane. */

@@ -1,4 +1,6 @@
 /** Lists and deletes the backups of all methods on a storage. */
+
+import type { Bytes } from '../../base/units.ts';
 import type { StoredBackups } from '../../protocol/storageCommands.ts';
 import type { Directory, SavedRanges } from '../method.ts';
 import { METHODS } from '../methods.ts';
@@ -47,6 +49,11 @@ async function describe(directory: Directory): Promise<Omit<StoredBackups, 'pref
   return { backups, ...(highestTerm > 0 && { highestTerm }), ranges: [], ...ranges };
 }
 
+/** A listing does not enter the directories of PBM's backups, whose metadata has their size. */
+const sizeOf = (listed: readonly StoredFile[], backups: StoredBackups['backups']): Bytes =>
+  listed.reduce((sum, { size }) => sum + size, 0) +
+  backups.reduce((sum, { type, sizeBytes }) => sum + (type === 'snapshot' ? 0 : sizeBytes), 0);
+
 /** `check` examines the snapshots directly at the prefix. */
 export async function listBackups(
   files: StorageFiles,
@@ -69,7 +76,8 @@ export async function listBackups(
       matching: (pattern) => own.filter(({ key }) => pattern.test(key)),
       check: prefix === '' ? check : undefined,
     };
-    found.push({ prefix, ...(await describe(directory)) });
+    const content = await describe(directory);
+    found.push({ prefix, ...content, ...(prefix === '' && { bytes: sizeOf(listed, content.backups) }) });
   }
   return found;
 }

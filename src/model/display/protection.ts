@@ -23,7 +23,12 @@ function evidenceOf({ backup, drills }: Partial<MongoDBStatus>): Omit<Protection
   if (drilled !== undefined && drilled === backup?.lastSuccessful?.name)
     return { label: 'Proven', message: `a drill has restored ${drilled}` };
   if (proof === undefined) return { label: 'Not proven', message: 'no drill has restored the newest backup' };
-  const label = proof.state === 'Partial' ? 'Partly proven' : 'Not proven';
+  if (proof.meanwhile === 'Proven')
+    return {
+      label: 'Proven',
+      message: `${proof.lastProven?.backup} is proven; ${proof.backup}: ${proof.message}`,
+    };
+  const label = (proof.meanwhile ?? proof.state) === 'Partial' ? 'Partly proven' : 'Not proven';
   return { label, message: `${proof.backup}: ${proof.message}` };
 }
 

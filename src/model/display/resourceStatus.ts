@@ -8,6 +8,7 @@ const COPIED_FIELDS = [
   'balancer',
   'blocks',
   'drills',
+  'emptyStart',
   'endOfSupport',
   'expiryPaused',
   'migration',

@@ -9,6 +9,7 @@ import {
 } from '../schema/fields.ts';
 import { commonStatus, envelope } from '../schema/meta.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
+import { storageUsageSchema } from './storageUsage.ts';
 
 /** The fields of a range that a Backup and a storage's finding share. */
 export const oplogRangeFields = {
@@ -285,6 +286,7 @@ const storageStatus = z.strictObject({
   ...commonStatus,
   lastChecked: timestampText().optional().describe('Time of the last access check.'),
   backups: z.int().optional().describe('Number of known backups in this storage.'),
+  usage: storageUsageSchema.optional().describe('From the last check that listed all backups.'),
   identity: z
     .strictObject({
       marker: z.string().describe('Name of the marker file at the top of the storage.'),

@@ -67,6 +67,12 @@ export const proofSummarySchema = z.strictObject({
     ),
   message: z.string().describe('What was proven, or why nothing was.'),
   backup: z.string().describe('Name of that snapshot.'),
+  meanwhile: z
+    .enum(VERDICTS)
+    .optional()
+    .describe(
+      'While the proof is Pending and not overdue: the result of lastProven, if it applies to the current setup.',
+    ),
   lastProven: z
     .strictObject({
       backup: z.string().describe('Name of the snapshot.'),

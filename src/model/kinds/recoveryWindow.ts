@@ -94,7 +94,7 @@ export function windowWarnings(spec: Loose): readonly Problem[] {
     ...when(
       length.ok && length.value < HOUR,
       'recoveryWindow',
-      `${window} is less than an hour; m means minutes, so write six months as 180d`,
+      `${window} is less than an hour${window.endsWith('m') ? '; m means minutes, so write six months as 180d' : ''}`,
     ),
     ...when(
       booleanAt(spec, 'backup', 'pitr', 'enabled') === true || (text('pitr', 'oplogSpan') ?? '10m') !== '10m',

@@ -5,7 +5,7 @@ import type { Input } from '../../api/client.ts';
 import type { OpsManager } from '../../api/opsManager.ts';
 import { recoversOwnData } from '../../model/kinds/dataSource.ts';
 import { hasStorageSource } from '../../model/kinds/storageSource.ts';
-import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { hostnamesOf } from '../plan/automationConfig.ts';
@@ -55,6 +55,18 @@ export async function resolveDataSource(
       dataSource: dataSource ?? (isEdited ? config.belay?.spec?.dataSource : undefined),
     },
   };
+}
+
+/** One event for each place in which the control plane has found no earlier data. */
+export async function reportEmptyStart(scope: Scope): Promise<void> {
+  const known = listAt(scope.resource.status, 'emptyStart', 'searched');
+  for (const place of listAt(scope.status, 'emptyStart', 'searched'))
+    if (!known.includes(place))
+      await scope.event(
+        'Normal',
+        'NoEarlierData',
+        `The database began empty; ${place} has no earlier data of it`,
+      );
 }
 
 const lacksClaims = (scope: Scope): boolean =>

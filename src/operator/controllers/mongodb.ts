@@ -28,7 +28,7 @@ import { changeProblems, changeWarnings } from '../plan/volumes.ts';
 import { prepareAdoption } from './adoption.ts';
 import { ensureAgentKey } from './agentKey.ts';
 import { connect } from './connect.ts';
-import { resolveDataSource } from './dataSource.ts';
+import { reportEmptyStart, resolveDataSource } from './dataSource.ts';
 import { DELETION_HELD } from './deletion.ts';
 import { copyDiagnosis } from './diagnosis.ts';
 import { provideScratch } from './drills.ts';
@@ -147,6 +147,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
 
   const plan = planWorkloads(database, context.pods, agent, observed);
   copyDiagnosis(scope, observed.goal);
+  await reportEmptyStart(scope);
   scope.warnings.push(...plan.warnings);
   if (plan.blockedScaleUp !== undefined)
     scope.status['remedies'] = [plan.blockedScaleUp.remedy, ...listAt(scope.status, 'remedies')];

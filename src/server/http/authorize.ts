@@ -42,7 +42,7 @@ export async function authenticate(deps: ApiDeps, request: FastifyRequest): Prom
     throw permanent(
       'Unauthorized',
       'no token was sent',
-      'use --token, BELAY_TOKEN, or the profile that belay up writes',
+      'use --token, BELAY_TOKEN, or the profile that belay up writes once it has started',
     );
   const { identity } = await deps.tokens.identify(token, bearer === undefined ? 'session' : 'api');
   identities.set(request, identity);

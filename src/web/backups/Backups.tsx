@@ -4,7 +4,9 @@ import { Link } from 'wouter';
 import { navigate } from 'wouter/use-browser-location';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import { isProblem } from '../../model/display/summary.ts';
+import { expectedExpiry } from '../../mongodb/plan/preview/expiry.ts';
 import { timeLostWith } from '../../mongodb/plan/preview/lostTime.ts';
+import { desiredBackup } from '../../mongodb/plan/protection/backup/desired.ts';
 import { at, call, createObject, deleteObject, jobOf, useAction, useRelated } from '../api/client.ts';
 import type { Backup, Restore, RestoreDrill } from '../api/types.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
@@ -86,7 +88,7 @@ function Summary({ database }: DatabaseProps): ReactNode {
           {problem.message}
         </Notice>
       )}
-      {backup?.lastSuccessful === undefined && (
+      {(backup?.lastSuccessful ?? backup?.latestPosition) === undefined && (
         <Notice tone="warn" title="This database has no usable backup">
           {backup?.running
             ? 'A backup is being taken.'
@@ -99,6 +101,7 @@ function Summary({ database }: DatabaseProps): ReactNode {
         </Notice>
       )}
       <div className="stats">
+        {backup?.archive && <Stat label="Recovery window">{database.spec.backup?.recoveryWindow}</Stat>}
         <Stat label="Last backup">
           <Ago time={backup?.lastSuccessful?.restoreTo} otherwise="None" />
         </Stat>
@@ -204,6 +207,20 @@ function Recovery({
   );
 }
 
+function keptUntil(
+  { metadata, spec }: DatabaseProps['database'],
+  backup: Backup,
+  all: readonly Backup[],
+): ReactNode {
+  if (backup.status?.state !== 'Succeeded' || backup.status.source?.uid !== metadata.uid) return '–';
+  const time = expectedExpiry(backup, all, desiredBackup(spec, metadata.name).backup, Date.now());
+  return Number.isFinite(time) ? (
+    <time title={`about ${utc(time)} UTC`}>{utc(time).slice(0, 10)}</time>
+  ) : (
+    'No expiry'
+  );
+}
+
 function BackupList({ database, backups }: DatabaseProps & { backups: readonly Backup[] }): ReactNode {
   const { operate } = useRights(database);
   const [deleting, setDeleting] = useState<Backup>();
@@ -270,6 +287,7 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
             ) : (
               formatBytes(status.sizeBytes)
             ),
+          'Kept until': (backup) => keptUntil(database, backup, backups),
           Storage: ({ status }) => status?.storage ?? '–',
           Actions:
             operate &&

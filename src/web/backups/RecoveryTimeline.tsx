@@ -1,13 +1,15 @@
 /** The backups, saved oplog and drills of a database on a time axis. A click chooses a moment. */
 
-import type { ReactNode } from 'react';
+import { type ReactNode, useState } from 'react';
 import type { WriteRow } from '../../api/oplogSearch.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { protectionOf } from '../../model/display/protection.ts';
 import { rangeNote } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { millisOf } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { RestoreDrill } from '../api/types.ts';
 import type { DatabaseProps } from '../database/rights.ts';
 import { utc } from '../ui/format.ts';
+import { SmallButton } from '../ui/parts.tsx';
 import { atTime, beforeRow, type Point } from './restoreChoice.ts';
 import type { Moment } from './restoreForm.ts';
 import { describeWrite } from './WriteSearch.tsx';
@@ -39,9 +41,17 @@ interface Props extends DatabaseProps {
 }
 
 export function RecoveryTimeline({ database, points, drills, writes, cursor, choose }: Props): ReactNode {
-  const ranges = database.status?.backup?.restorable ?? [];
+  const [showsAll, setShowsAll] = useState(false);
+  // The earliest restorable time is one second after the start of a range.
+  const ranges = (database.status?.backup?.restorable ?? []).map((range) => ({
+    ...range,
+    from: new Date(Math.min(Date.parse(range.from) + SECOND, Date.parse(range.to))).toISOString(),
+  }));
+  const oldest = Math.min(...points.map(({ at }) => at));
+  const window = millisOf(database.spec.backup?.recoveryWindow, Infinity);
   const end = Math.max(Date.now(), ...points.map(({ at }) => at), ...ranges.map(({ to }) => Date.parse(to)));
-  const span = Math.max(MINUTE, end - Math.min(...points.map(({ at }) => at))) * 1.05;
+  const start = showsAll ? oldest : Math.max(oldest, Math.min(cursor ?? end, end - window));
+  const span = Math.max(MINUTE, end - start) * 1.05;
   const percent = (at: Millis | string): number =>
     Math.min(100, Math.max(0, 100 - (100 * (end - new Date(at).getTime())) / span));
   const mark = (title: string, at: Millis | string, tone: string, moment: Moment): ReactNode => (
@@ -61,29 +71,30 @@ export function RecoveryTimeline({ database, points, drills, writes, cursor, cho
       <div className="timeline small">
         <span>Backups</span>
         <div className="lane">
-          {points.map(({ name, at }) =>
-            mark(`${name}, ${utc(at)}`, at, 'info', { kind: 'backup', backup: name }),
-          )}
+          {points
+            .filter(({ at }) => percent(at) > 0)
+            .map(({ name, at }) => mark(`${name}, ${utc(at)}`, at, 'info', { kind: 'backup', backup: name }))}
           {cursor !== undefined && <i className="cursor" style={{ left: `${percent(cursor)}%` }} />}
         </div>
         <span>Any second</span>
         <div className="lane">
-          {ranges.map(({ from, to }) => (
-            <button
-              key={from}
-              type="button"
-              tabIndex={-1}
-              className="range"
-              style={{ left: `${percent(from)}%`, width: `${percent(to) - percent(from)}%` }}
-              title={`${utc(from)} to ${utc(to)}`}
-              onClick={({ clientX, currentTarget }) => {
-                const { left, width } = currentTarget.getBoundingClientRect();
-                choose(
-                  atTime(Date.parse(from) + ((clientX - left) / width) * (Date.parse(to) - Date.parse(from))),
-                );
-              }}
-            />
-          ))}
+          {ranges
+            .filter(({ to }) => percent(to) > 0)
+            .map(({ from, to }) => (
+              <button
+                key={from}
+                type="button"
+                tabIndex={-1}
+                className="range"
+                style={{ left: `${percent(from)}%`, width: `${percent(to) - percent(from)}%` }}
+                title={`${utc(from)} to ${utc(to)}`}
+                onClick={({ clientX, currentTarget }) => {
+                  const { left, width } = currentTarget.getBoundingClientRect();
+                  const first = Math.max(Date.parse(from), end - span);
+                  choose(atTime(first + ((clientX - left) / width) * (Date.parse(to) - first)));
+                }}
+              />
+            ))}
         </div>
         {writes && (
           <>
@@ -123,6 +134,13 @@ export function RecoveryTimeline({ database, points, drills, writes, cursor, cho
           <span>now</span>
         </div>
       </div>
+      {oldest < end - window && (
+        <div>
+          <SmallButton onClick={() => setShowsAll(!showsAll)}>
+            {showsAll ? 'Show the window' : 'Show older backups'}
+          </SmallButton>
+        </div>
+      )}
       <div className="muted small">
         {protectionOf(database.status).label === 'Not protected' &&
           'The backups are failing, so a restore may fail too. '}

@@ -147,10 +147,10 @@ export function Schedules({ database }: DatabaseProps): ReactNode {
           Name: ({ name }) => name,
           Runs: ({ cron }) => cronText(cron) ?? <code>{cron}</code>,
           Method: ({ type }) => type,
-          Keep: ({ name, keep, storage }) =>
+          Keep: ({ name, keep, storage, type }) =>
             isAutomatic(name)
               ? `For ${spec.backup?.copies?.find((copy) => copy.storage === storage)?.recoveryWindow ?? windowOf(spec)}`
-              : keep,
+              : `${keep}${type === 'snapshot' && windowOf(spec) ? ', and all that the window needs' : ''}`,
           Storage: ({ storage = main }) => storage,
           'Next run': ({ name }) => (
             <Ago time={status?.backup?.schedules.find((each) => each.name === name)?.next} />

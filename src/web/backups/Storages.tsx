@@ -1,6 +1,7 @@
 import { NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { storageAddress } from '../../model/kinds/storageTypes.ts';
+import { usageText } from '../../model/kinds/storageUsage.ts';
 import { at, call, createObject, deleteObject, documentOf, uniqueName, useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import type { BackupStorage, ObjectName } from '../api/types.ts';
@@ -98,6 +99,7 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
                   <div className="muted small">{status?.message}</div>
                 </>
               ),
+              Size: ({ status }) => (status?.usage ? usageText(status.usage) : '–'),
               Actions:
                 mayEdit &&
                 ((storage) => (

@@ -1,16 +1,18 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
+import { formatBytes } from '../../base/units.ts';
 import { problemOverview } from '../../model/display/problems.ts';
 import { protectionOf } from '../../model/display/protection.ts';
 import { isProblem, summarize } from '../../model/display/summary.ts';
 import type { Condition } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { Adoption } from '../adopt/Adoption.tsx';
+import { useGet } from '../api/client.ts';
 import { ProtectionBadge } from '../backups/Protection.tsx';
 import { DatabaseIncidents } from '../incidents/DatabaseIncidents.tsx';
 import { Migration } from '../migrate/Migration.tsx';
 import { databaseUrl, labelTone, type Tone, words } from '../ui/format.ts';
-import { Ago, Card, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
+import { Ago, Card, Empty, Notice, Pill, Stat, Table } from '../ui/parts.tsx';
 import { Problems } from './Problems.tsx';
 import { NextSteps } from './Remedies.tsx';
 import type { DatabaseProps } from './rights.ts';
@@ -35,6 +37,21 @@ function BackupProtection({ database }: DatabaseProps): ReactNode {
   );
 }
 
+function Usage({ database: { metadata } }: DatabaseProps): ReactNode {
+  const query = { databases: `${metadata.namespace}/${metadata.name}` };
+  const { data, isError } = useGet('GET fleet-usage', { query }, 15_000);
+  const { dataBytes, operationsPerSecond, connections } = (!isError && data?.items[0]) || {};
+  const count = (value: number | null = null): string =>
+    value === null ? '–' : Math.round(value).toLocaleString('en');
+  return (
+    <div className="stats">
+      <Stat label="Size">{dataBytes == null ? '–' : formatBytes(dataBytes)}</Stat>
+      <Stat label="Operations per second">{count(operationsPerSecond)}</Stat>
+      <Stat label="Connections">{count(connections)}</Stat>
+    </div>
+  );
+}
+
 export function Overview({ database }: DatabaseProps): ReactNode {
   const { conditions = [] } = database.status ?? {};
   const { label, message } = summarize(database);
@@ -56,6 +73,7 @@ export function Overview({ database }: DatabaseProps): ReactNode {
       <Problems title="Problems" database={database} problems={faults} />
       <Adoption database={database} />
       <Migration database={database} />
+      <Usage database={database} />
       <Topology database={database} />
       {!isWatched(database) && <BackupProtection database={database} />}
       <Problems title="Warnings" database={database} problems={warnings} />

@@ -7,6 +7,7 @@ export type PromiseName =
   | 'Recovers'
   | 'Healthy or told'
   | 'Safe remedies'
+  | 'Quiet'
   | 'Owner in charge';
 
 export class Violation extends Error {

@@ -332,6 +332,15 @@ export function eventTests(at: Bench): void {
     expect(await reasons({ uid: 'u2' })).toEqual(['Quiet']);
   });
 
+  test('routine events evict no other', async () => {
+    await at.store.recordEvents([event('PrimaryElected', { at: 1 })]);
+    for (let i = 0; i < 25; i++)
+      await at.store.recordEvents([event('BackupSucceeded', { at: 1_000 + i, message: `backup ${i}` })]);
+    const kept = await at.store.events({ uid: 'u1', limit: 100 });
+    expect([kept[0]?.reason, kept.at(-1)?.message]).toEqual(['PrimaryElected', 'backup 24']);
+    expect(kept.length).toBeLessThanOrEqual(5 + 2);
+  });
+
   test('all objects together keep a limited number', async () => {
     for (let i = 0; i < 60; i++) {
       await at.store.recordEvents([

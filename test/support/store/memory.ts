@@ -532,7 +532,9 @@ function trimSubject(write: MemoryWrite, subject: string, limits: StoreLimits): 
   const rows = [...write.disk.events.values()].filter((row) => row.subject === subject);
   if (rows.length <= limits.eventsPerObject + limits.slack) return;
   rows.sort((a, b) => a.event.at - b.event.at || a.seq - b.seq);
-  for (const row of rows.slice(0, -limits.eventsPerObject)) write.trim(write.disk.events, row.event.id);
+  const newestFirst = rows.map(({ event }) => event).reverse();
+  for (const { id } of rules.evictedEvents(newestFirst, limits.eventsPerObject))
+    write.trim(write.disk.events, id);
 }
 
 function removeSealed(write: MemoryWrite, prefix: string): number {

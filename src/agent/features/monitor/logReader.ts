@@ -7,7 +7,7 @@ import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { type Bytes, KIB, MIB, type Millis } from '../../../base/units.ts';
 import { logTime } from '../../../protocol/logEntry.ts';
 import { LOG_CURSOR, type LogPage, type LogRange, MAX_LOG_LINES } from '../../../protocol/monitor.ts';
-import { LOGS_KEPT } from '../../core/limits.ts';
+import { LOGS_KEPT } from '../../../system/logRotation.ts';
 
 const PAGE: Bytes = MIB;
 /** Covers the timestamp. */

@@ -42,7 +42,7 @@ export async function chooseSize({ client }: Context, options: SizeOptions): Pro
     return {
       members,
       memory,
-      note: `apply it when three hosts have joined; the installation has ${hosts.length}`,
+      note: `apply it when three hosts have joined; the installation has ${hosts.length}. To try it on fewer, remove spec.placement.spread`,
     };
   const isImplied = members === 1 && options.members === undefined;
   const note = 'the database has one member, because there is one host; for three hosts, pass --members 3';

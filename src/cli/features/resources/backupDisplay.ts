@@ -22,6 +22,7 @@ import {
   ttlText,
 } from '../../../model/kinds/restoreOmissions.ts';
 import { storageAddress } from '../../../model/kinds/storageTypes.ts';
+import { usageText } from '../../../model/kinds/storageUsage.ts';
 import { rangeNote } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { hasKind } from '../../core/connection/client.ts';
 import { age } from '../../core/output.ts';
@@ -118,7 +119,11 @@ export const BACKUP_COLUMNS: ColumnsByKind = {
 };
 
 export function backupFields(object: ApiObject, now: Millis): readonly Field[] {
-  if (hasKind(object, 'MongoDB')) return databaseFields(object.status ?? {}, now);
+  if (hasKind(object, 'MongoDB'))
+    return [
+      ['Window', object.status?.backup && object.spec.backup?.recoveryWindow],
+      ...databaseFields(object.status ?? {}, now),
+    ];
   if (hasKind(object, 'BackupStorage')) return storageFields(object, now);
   if (hasKind(object, 'Backup')) return [...progressFields(object, now), ...contentFields(object, now)];
   if (hasKind(object, 'Restore')) return [...progressFields(object, now), ...restoreFields(object)];
@@ -129,6 +134,7 @@ export function backupFields(object: ApiObject, now: Millis): readonly Field[] {
 const storageFields = (storage: ApiObject<'BackupStorage'>, now: Millis): readonly Field[] => [
   ['Location', location(storage)],
   ['Backups', shown(storage.status?.backups)],
+  ['Size', shown(storage.status?.usage, usageText)],
   ['Checked', shown(storage.status?.lastChecked, (time) => ago(time, now))],
   ['Versioning', storage.status?.protection?.versioning],
   ['Object Lock', shown(storage.status?.protection, lockText)],

@@ -60,6 +60,9 @@ export async function describe(context: Context, words: readonly string[]): Prom
       memberLocks: await memberLocksOf(context, kind.kind, object),
       hostLock: await hostLockOf(context, kind.kind, object),
       incidents: kind.kind === 'MongoDB' ? await incidentFields(context, name) : [],
+      expiry: hasKind(object, 'Backup')
+        ? await (await import('./backupExpiry.ts')).expiryFields(context, object)
+        : [],
       paint: await painter(context.terminal),
       storeFailure,
     }),
@@ -97,6 +100,7 @@ interface DescribeOptions {
   readonly memberLocks?: ReadonlyMap<string, string>;
   readonly hostLock?: string | null;
   readonly incidents?: readonly Field[];
+  readonly expiry?: readonly Field[];
   readonly paint?: (label: string) => string;
   /** The error that keeps the control plane from writing a current status. */
   readonly storeFailure?: string | null;
@@ -111,7 +115,7 @@ export async function describeText(
   options: DescribeOptions = {},
 ): Promise<string> {
   const { memberLocks = new Map(), hostLock = null, incidents = [], paint = (label) => label } = options;
-  const { storeFailure = null } = options;
+  const { storeFailure = null, expiry = [] } = options;
   const status = statusOf(object);
   const summary = kind === 'MongoDB' ? summarize(object) : null;
   const advice = adviceLines(kind, object, status, events, hostLock !== null);
@@ -119,7 +123,7 @@ export async function describeText(
   const rest = [
     ...fieldLines(storeFailure ? [['Last phase', status.phase]] : phaseFields(kind, object, summary, now)),
     ...(urgent ? advice : []),
-    ...fieldLines([...detailFields(status, summary), ...backupFields(object, now)]),
+    ...fieldLines([...detailFields(status, summary), ...backupFields(object, now), ...expiry]),
     ...(hasKind(object, 'Rehearsal') ? [...rehearsalLines(object), ''] : []),
     ...(await specLines(kind, object)),
     ...(summary === null ? [] : problemLines(status, summary, now)),

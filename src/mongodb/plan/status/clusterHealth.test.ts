@@ -13,6 +13,7 @@ import {
 import { MINUTE } from '../../../base/units.ts';
 import { healthSchema } from '../../../model/kinds/health.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
+import { withBackup } from '../protection/backup/state.ts';
 import type { ActiveRestore } from '../protection/restore/types.ts';
 import { advance } from '../updateState.ts';
 import { clusterHealth } from './clusterHealth.ts';
@@ -66,6 +67,16 @@ test('L6 heartbeats that still name a restarted primary do not make the database
   );
   const { health } = statusOf({ ...rest, observed: { ...observed, members } });
   expect(health).toMatchObject({ state: 'Down', writes: 'Unavailable' });
+});
+
+test.each([
+  ['orders-2', 20_000, 'Ready'],
+  ['orders-2', 2 * MINUTE, 'Degraded'],
+  ['orders-1', 20_000, 'Degraded'],
+])('the lag of orders-2 after a snapshot of %s, %i ms ago: %s', (member, elapsed, phase) => {
+  const { state, ...rest } = situation({ 2: LAGGING }, 3);
+  const after = withBackup(state, { idleSince: -elapsed, lastLocked: [member] });
+  expect(statusOf({ ...rest, state: after }).phase).toBe(phase);
 });
 
 test('a start with the container is planned, until it fails or takes too long', () => {

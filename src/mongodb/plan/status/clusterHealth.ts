@@ -3,6 +3,7 @@
 import { splitHostPort } from '../../../base/address.ts';
 import { definedFields } from '../../../base/records.ts';
 import type { Millis } from '../../../base/units.ts';
+import { MINUTE } from '../../../base/units.ts';
 import { type HealthProblem, isWritable, type MemberCause } from '../../../model/kinds/health.ts';
 import { isAdoptionAt } from '../core/activity/adoption.ts';
 import { snapshotMembers } from '../core/activity/backup.ts';
@@ -39,7 +40,6 @@ import { isPlannedOutage, RESUME_GRACE } from '../core/resume.ts';
 import { memberOf, plannedMember } from '../core/state.ts';
 import { isRouter, memberHost } from '../core/topology.ts';
 import type { MemberStage, State } from '../core/types.ts';
-import { backupState } from '../protection/backup/state.ts';
 import { holdOf } from '../protection/restore/planner.ts';
 
 interface Input extends Cluster {
@@ -191,6 +191,7 @@ function absentVoters({ set, all }: Context): readonly Fault[] {
 
 // ── planned faults ─────────────────────────────────────────────────────────────────────────────────────────────────
 
+const CATCH_UP_GRACE: Millis = MINUTE;
 const NOT_STARTED: readonly MemberStage[] = ['planned', 'imported', 'deployed'];
 const JOINING: readonly MemberStage[] = [...NOT_STARTED, 'healthy', 'syncing'];
 const RESTARTING: readonly MemberStage[] = ['reloading', 'upgrading'];
@@ -221,13 +222,15 @@ const startsWithContainer = (view: MemberView, cause: MemberCause | null, now: M
   failureOf(view) === null &&
   view.facts?.crash === undefined;
 
-/** The member's report can still show the lock for a moment after the snapshot. */
+/** After a snapshot, the member's report can still show the lock for a moment, and the member has to catch up. */
 function isSnapshotLocked({ state, now, all }: Context, view: MemberView): boolean {
   if (view.database === null) return false;
   const locked = view.database.replication?.fsyncLocked === true;
-  if (!snapshotMembers(state).includes(view.member.name))
-    return locked && state.backup !== undefined && isRecent(backupState(state).idleSince, now);
-  return locked || (lagOf(view, all) ?? 0) > view.lagLimit;
+  const lags = (lagOf(view, all) ?? 0) > view.lagLimit;
+  if (snapshotMembers(state).includes(view.member.name)) return locked || lags;
+  const { idleSince, lastLocked } = state.backup ?? {};
+  if (locked) return isRecent(idleSince, now);
+  return lags && lastLocked?.includes(view.member.name) === true && isRecent(idleSince, now, CATCH_UP_GRACE);
 }
 
 function isOutside(context: Context, view: MemberView): boolean {

@@ -32,6 +32,7 @@ export function usageOf(members: readonly MemberRow[]): Omit<FleetUsage, 'namesp
   return {
     dataBytes: sum(replicaSets.map(sizeOf)),
     operationsPerSecond: sum(serving.map(({ statistics }) => statistics?.operationsPerSecond)),
+    connections: sum(serving.map(({ statistics }) => statistics?.connections)),
     disk: disks[0] ?? null,
   };
 }

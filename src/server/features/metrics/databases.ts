@@ -10,6 +10,7 @@ import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { problemInfo } from '../../../model/kinds/problemTable.ts';
 import { selftestOf } from '../../../model/kinds/selftest.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
+import { millisOf } from '../../../mongodb/plan/protection/backup/desired.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
 import type { WatchedMetrics, Watcher } from '../external/watcher.ts';
@@ -24,6 +25,7 @@ import {
   RECOVERY_FAMILIES,
   RESTORE_FAMILIES,
   SERVER_FAMILIES,
+  STORAGE_FAMILIES,
 } from './families.ts';
 
 /** Scrapes within this time share a host's answer. */
@@ -84,6 +86,13 @@ export class DatabaseMetrics {
       databases.filter(({ status }) => status.backup !== undefined),
     );
     yield* render(BACKUP_FAMILIES, await countByState(visible('Backup')));
+    yield* render(
+      STORAGE_FAMILIES,
+      visible('BackupStorage').map(({ metadata: { namespace, name }, status }) => ({
+        ...status?.usage,
+        labels: labels({ namespace, storage: name }),
+      })),
+    );
     yield* render(RESTORE_FAMILIES, await countByState(visible('Restore')));
     if (namespaces !== null) return;
     yield* render(
@@ -123,7 +132,9 @@ export class DatabaseMetrics {
         direct,
       };
     });
-    return { labels: database, status: object.status ?? {}, members };
+    const window = object.spec.backup?.recoveryWindow;
+    const recoveryWindow = window === undefined ? undefined : millisOf(window);
+    return { labels: database, status: object.status ?? {}, members, recoveryWindow };
   }
 
   async #watched(

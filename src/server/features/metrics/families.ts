@@ -5,6 +5,7 @@ import type { HostReport } from '../../../channel/agents.ts';
 import { isWritable } from '../../../model/kinds/health.ts';
 import { isBeforeCutover } from '../../../model/kinds/migration.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
+import type { StorageUsage } from '../../../model/kinds/storageUsage.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';
 import { SERVER_METRICS } from '../../../protocol/serverMetrics.ts';
@@ -23,6 +24,7 @@ export interface MemberRow extends Labelled {
 export interface DatabaseRow extends Labelled {
   readonly status: Partial<MongoDBStatus>;
   readonly members: readonly MemberRow[];
+  readonly recoveryWindow?: Millis | undefined;
 }
 
 export interface CountRow extends Labelled {
@@ -118,6 +120,16 @@ export const RECOVERY_FAMILIES: readonly Family<DatabaseRow>[] = [
     name: 'belay_backup_last_success_timestamp_seconds',
     help: 'Time of the data in the newest restorable backup',
     value: ({ status }) => timestamp(status.backup?.lastSuccessful?.restoreTo),
+  },
+  {
+    name: 'belay_backup_recovery_window_seconds',
+    help: 'The recovery window in the spec',
+    value: ({ recoveryWindow }) => seconds(recoveryWindow),
+  },
+  {
+    name: 'belay_backup_restorable_from_timestamp_seconds',
+    help: 'Start of the oldest restorable range',
+    value: ({ status: { backup } }) => backup?.restorable[0] && timestamp(backup.restorable[0].from),
   },
   {
     name: 'belay_backup_restorable_until_timestamp_seconds',
@@ -256,6 +268,19 @@ export const SERVER_FAMILIES: readonly Family<MemberRow>[] = Object.entries(SERV
     value: ({ statistics }) => statistics?.server?.[name],
   }),
 );
+
+export const STORAGE_FAMILIES: readonly Family<Labelled & Partial<StorageUsage>>[] = [
+  {
+    name: 'belay_backup_storage_bytes',
+    help: 'Size of the backups and their oplog',
+    value: ({ bytes }) => bytes,
+  },
+  {
+    name: 'belay_backup_storage_daily_growth_bytes',
+    help: 'Mean daily change of that size, over up to a week',
+    value: ({ dailyGrowthBytes }) => dailyGrowthBytes,
+  },
+];
 
 export const BACKUP_FAMILIES: readonly Family<JobsRow>[] = [
   { name: 'belay_backups', help: 'Backups by state', value: ({ count }) => count },

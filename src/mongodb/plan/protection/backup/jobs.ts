@@ -156,7 +156,8 @@ export function endBackup(
   now: Millis,
 ): State {
   const status = { ...startedStatus(job, task), ...resultOf(report, job, now) };
-  const state = withResult(withBackup(before, { idleSince: now }), task.uid, status, now);
+  const lastLocked = [task.snapshot ?? [], task.cluster?.shards ?? []].flat().map(({ member }) => member);
+  const state = withResult(withBackup(before, { idleSince: now, lastLocked }), task.uid, status, now);
   if (!task.balancerWasOn || state.balancer !== null) return state;
   return status.state === 'Succeeded'
     ? { ...state, balancerSet: { on: true, at: now } }

@@ -353,6 +353,8 @@ export interface BackupState extends PbmState, BaseRecords {
   readonly ended: readonly { readonly uid: string; readonly status: Partial<BackupStatus> }[];
   /** When the last backup or restore ended. Queued backups time their wait from then. */
   readonly idleSince: Millis;
+  /** The members of the snapshot that ended last. */
+  readonly lastLocked?: readonly string[];
   readonly schedules: readonly ScheduleState[];
   /** By the storages of `spec.backup.copies`. */
   readonly copies?: Readonly<Record<string, BaseRecords>>;

@@ -10,6 +10,15 @@ import { destinationsOf } from '../backup/destinations.ts';
 import { isRetryDue } from './due.ts';
 import { proofProblems, proofSummary } from './status.ts';
 
+test('the last result stands while the next proof is pending, until that is overdue', () => {
+  const db = new Proving();
+  db.prove();
+  db.snapshot('main');
+  expect(db.summary).toMatchObject({ state: 'Pending', meanwhile: 'Proven' });
+  db.wait(2 * HOUR);
+  expect(db.summary?.meanwhile).toBeUndefined();
+});
+
 test('S23 a new snapshot is proven once, on a secondary, and BackupReady stays True meanwhile', () => {
   const db = new Proving();
   expect([db.summary?.state, db.problems]).toEqual(['Pending', []]);

@@ -45,8 +45,12 @@ export function proofSummary(input: PlannerInput): ProofSummary | undefined {
   const subject = currentFailures(snapshots).at(-1) ?? snapshots.at(-1);
   if (subject === undefined) return undefined;
   const passed = snapshots.findLast(({ status }) => status.proof && status.proof.state !== 'Failed');
+  const finding = findingOf(input, subject);
+  const isOnTime = finding.state === 'Pending' && delayOf(input, snapshots) === null;
+  const earlier = isOnTime && passed?.status.proof;
   return {
-    ...findingOf(input, subject),
+    ...finding,
+    ...(earlier && earlier.setup === setupOf(input, passed) && { meanwhile: earlier.state }),
     backup: subject.name,
     ...(passed?.status.proof && { lastProven: { backup: passed.name, at: passed.status.proof.at } }),
   };

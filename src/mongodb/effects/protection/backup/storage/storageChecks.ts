@@ -6,6 +6,7 @@ import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../../engine/status.ts';
+import { nextUsage } from '../../../../../model/kinds/storageUsage.ts';
 import { lacks, supports, upgradeAdvice } from '../../../../../protocol/features.ts';
 import type { StorageTarget } from '../../../../../protocol/storage.ts';
 import type { ResticTrial, StorageResult, StoredBackups } from '../../../../../protocol/storageCommands.ts';
@@ -174,6 +175,9 @@ export class StorageChecks implements Reconciler {
     if (ready.status === 'True' && verdict.failure) ready = { ...ready, status: 'False', ...verdict.failure };
     const [failures, gone] = [failuresIn(listings), new Set(missing)];
     const waiting = ['AgentNotConnected', 'SecretMissing'].includes(ready.reason);
+    const bytes = listings.reduce((sum, listing) => sum + (listing.bytes ?? Number.NaN), 0);
+    const isMeasured = ready.status === 'True' && !Number.isNaN(bytes);
+    const usage = isMeasured ? nextUsage(object.status?.usage, bytes, now) : object.status?.usage;
     const status = {
       observedGeneration: generation,
       phase: ready.status === 'True' ? 'Ready' : waiting ? 'Pending' : 'Failed',
@@ -201,6 +205,7 @@ export class StorageChecks implements Reconciler {
       ],
       lastChecked: timeText(now),
       backups: backups.filter(({ metadata }) => !gone.has(metadata.uid)).length,
+      ...(usage && { usage }),
       ...(identity && { identity }),
       ...(locks.protection && { protection: locks.protection }),
       ...(locks.failure && { protectionFailure: locks.failure }),
@@ -370,6 +375,7 @@ export class StorageChecks implements Reconciler {
     return {
       ...(cause && { failure: `the check of their repository failed: ${cause}` }),
       checked: expected.map(uidOf),
+      bytes: stored === undefined ? 0 : stored.bytes,
       ...compareWithListing(expected, stored, { awaited, isArchiving }),
       unreported: unreportedBackups(candidates, neighbours, stored?.backups ?? []),
     };

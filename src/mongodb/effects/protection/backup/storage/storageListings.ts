@@ -1,7 +1,7 @@
 /** The listings of one storage's folders. They run in the background, so a slow one delays only its own database. */
 
 import type { Clock } from '../../../../../base/clock.ts';
-import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
+import { type Bytes, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import { within } from '../../../../../base/within.ts';
 import type { StorageFinding, UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
 
@@ -20,6 +20,8 @@ export interface Listing {
   readonly unreported?: readonly UnreportedBackup[];
   /** Why the folder could not be listed, or its repository not be checked. */
   readonly failure?: string;
+  /** The size of the folder, if it is known. */
+  readonly bytes?: Bytes | undefined;
 }
 
 interface Request {

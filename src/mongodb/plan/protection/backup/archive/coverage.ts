@@ -2,6 +2,7 @@
 
 import { hasBackupMember, hasTakenOver } from '../../../core/activity/adoption.ts';
 import { awaitsClone, restoreStopsBackups } from '../../../core/activity/restore.ts';
+import { ELECTION_GRACE } from '../../../core/limits.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { goodBackups, hasArchive, startingPoints, storageObstacle, storageOf } from '../catalog/backups.ts';
@@ -124,7 +125,12 @@ export function archiveProblems(input: PlannerInput, isRunning: boolean): readon
   // The members also archive for a while after the window was removed.
   const backlogs = problemsOfEach(input, (each) => [oplogRunningOut(each)]);
   if (!isContinuous(input)) return backlogs;
-  const isStarting = (lag: ProblemDraft | null): boolean => isRunning && lag?.code === 'ArchiveStarting';
+  // After a planned step-down, the new primary takes over within the archive's usual delay.
+  const isHandingOver = input.state.replicaSets.some(
+    ({ handedOverAt: at }) => at !== undefined && Math.abs(input.now - at) <= ELECTION_GRACE,
+  );
+  const isStarting = (lag: ProblemDraft | null): boolean =>
+    isRunning && !isHandingOver && lag?.code === 'ArchiveStarting';
   return [
     ...backlogs,
     ...problemsOfEach(input, (each) => [missingPassword(each)]),

@@ -3,7 +3,7 @@ import { Archived } from '../../../../../../test/support/plan/archived.ts';
 import { backupCondition } from '../../../../../../test/support/plan/problems.ts';
 import { DAY, HOUR, MINUTE } from '../../../../../base/units.ts';
 import { rangeWarnings } from '../../../preview/archive.ts';
-import { coverageProblems } from './coverage.ts';
+import { archiveProblems, coverageProblems } from './coverage.ts';
 import { archivePruning } from './retention.ts';
 
 const DEAD = { problem: { reason: 'StorageUnavailable', message: 'no answer' } };
@@ -183,4 +183,18 @@ test('a deletion waits while a listing says that the range has ended', () => {
   db.storage = { ...db.storage, findings: [] };
   for (let round = 0; round < 3; round++) db.wait();
   expect([db.targets, db.plan().blocks]).toEqual([[], []]);
+});
+
+test('the archive may move to the new primary after a planned step-down without a problem', () => {
+  const db = new Archived();
+  const codes = () => archiveProblems(db.scene(), true).map(({ code }) => code);
+  db.pbm = {};
+  expect(codes()).toEqual(['ArchiveStarting']);
+  db.state = {
+    ...db.state,
+    replicaSets: db.state.replicaSets.map((set) => ({ ...set, handedOverAt: db.now })),
+  };
+  expect(codes()).toEqual([]);
+  db.now += 20_000;
+  expect(codes()).toEqual(['ArchiveStarting']);
 });

@@ -1,9 +1,8 @@
 import { existsSync, readdirSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type Scratch, scratch } from '../../../../test/support/agent/scratch.ts';
-import { LOG_LIMIT, LOGS_KEPT } from '../limits.ts';
-import { rotateLog } from './logRotation.ts';
+import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
+import { LOG_LIMIT, LOGS_KEPT, rotateLog } from './logRotation.ts';
 
 let box: Scratch;
 let log: string;

@@ -1,0 +1,37 @@
+import { expect, test } from 'vitest';
+import { DAY } from '../../../base/units.ts';
+import type { DesiredBackup } from '../protection/backup/types.ts';
+import { expectedExpiry } from './expiry.ts';
+
+const POLICY = {
+  storage: 'main',
+  schedules: [
+    { name: 'daily', cron: '0 0 * * *', type: 'snapshot', keep: 3 },
+    { name: 'dump', cron: '0 0 * * *', type: 'logical', keep: 3 },
+    { name: 'monthly', cron: '0 0 1 * *', type: 'snapshot', keep: 2 },
+    { name: '@daily/copy', cron: '0 0 * * *', type: 'snapshot', keep: 1, storage: 'copy' },
+  ],
+  continuous: { window: 14 * DAY, copies: [{ storage: 'copy', window: 30 * DAY }] },
+} as unknown as DesiredBackup;
+
+function backup(day: number, spec: { schedule?: string; expireAfter?: string }, status = {}) {
+  const time = new Date(day * DAY).toISOString();
+  const fields = { state: 'Succeeded', storage: 'main', continuous: true } as const;
+  return { spec, status: { ...fields, restoreTo: time, finishedAt: time, ...status } };
+}
+const DUMP = { continuous: false };
+const LATER = [backup(5, { schedule: 'daily' }), backup(5, { schedule: 'dump' }, DUMP)];
+
+test.each([
+  ['a window after its successor', backup(4, { schedule: 'daily' }), 19],
+  ['a window after the next run', LATER[0]!, 20],
+  ["after its copy's window", backup(5, { schedule: '@daily/copy' }, { storage: 'copy' }), 36],
+  ['after the window if it is a base', backup(1, { schedule: '@base' }), 19],
+  ['when its schedule has enough newer ones', backup(0, { schedule: 'monthly' }), 59],
+  ['by its schedule alone without an archive', backup(4, { schedule: 'dump' }, DUMP), 7],
+  ['when the user said', backup(4, { expireAfter: '2d' }), 6],
+  ['never if it was taken on request', backup(4, {}), Infinity],
+  ['never if its schedule was removed', backup(4, { schedule: 'gone' }), Infinity],
+])('a backup expires %s', (_, subject, day) => {
+  expect(expectedExpiry(subject, LATER, POLICY, 5.5 * DAY) / DAY).toBe(day);
+});
