@@ -72,30 +72,35 @@ export class FsyncLock extends PendingUndo {
     }
   }
 
+  /** mongod honours the timeout only with `forBackup`, as mongos sends it, and then also refuses the lock during a DDL command. */
+  #lockInAttempts(
+    pace: { readonly limit: Millis; readonly pause: Millis; readonly signal: AbortSignal },
+    waitOf: (attempt: number) => Millis,
+  ): Promise<void> {
+    let attempts = 0;
+    return retry({ ...pace, isTemporary }, () =>
+      this.#lock({ forBackup: true, fsyncLockAcquisitionTimeoutMillis: waitOf(attempts++) }),
+    );
+  }
+
   /**
    * On a primary, the lock waits for prepared transactions, and meanwhile blocks the write with which their coordinator
-   * decides them. So many brief attempts look for a moment between two transactions. mongod honours the timeout only with
-   * `forBackup`, as mongos sends it, and then also refuses the lock during a DDL command.
+   * decides them. So many brief attempts look for a moment between two transactions.
    */
   #lockBetweenTransactions(signal: AbortSignal): Promise<void> {
     const waitOf = (attempt: number): Millis =>
       attempt % BRIEF_ATTEMPTS === 0
         ? Math.min((1 + attempt / BRIEF_ATTEMPTS) * FIRST_WAIT, LONGEST_WAIT)
         : BRIEF_WAIT;
-    let attempts = 0;
-    return retry({ limit: LOCK_TIMEOUT, pause: BRIEF_WAIT, isTemporary, signal }, () =>
-      this.#lock({ forBackup: true, fsyncLockAcquisitionTimeoutMillis: waitOf(attempts++) }),
-    );
+    return this.#lockInAttempts({ limit: LOCK_TIMEOUT, pause: BRIEF_WAIT, signal }, waitOf);
   }
 
   /** All writes queue behind a lock that waits for an open transaction. If no short attempt succeeds, the lock does wait. */
   #lockAfterTransactions(signal: AbortSignal): Promise<void> {
-    let attempts = 0;
-    return retry({ limit: TRANSACTION_PATIENCE, pause: TRANSACTION_PAUSE, isTemporary, signal }, () =>
-      this.#lock({
-        forBackup: true,
-        fsyncLockAcquisitionTimeoutMillis: Math.ceil(++attempts / 8) * FIRST_WAIT,
-      }),
+    const waitOf = (attempt: number): Millis => (1 + Math.floor(attempt / 8)) * FIRST_WAIT;
+    return this.#lockInAttempts(
+      { limit: TRANSACTION_PATIENCE, pause: TRANSACTION_PAUSE, signal },
+      waitOf,
     ).catch((error: unknown) =>
       signal.aborted || codeOf(error) === null ? Promise.reject(error) : this.#lock({}),
     );
