@@ -9,7 +9,7 @@ import { OLDER_RANGE_DELAY } from '../../../../plan/protection/backup/status.ts'
 import type { StorageFinding } from '../../../../plan/protection/backup/types.ts';
 import type { BackupObject, StorageObject } from '../catalog/objects.ts';
 
-/** The first and last are uids of Backups. */
+/** `missing` and `unchecked` hold the uids of Backups. */
 export interface CheckResults {
   readonly missing: readonly string[];
   readonly findings: readonly StorageFinding[];
