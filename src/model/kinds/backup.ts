@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { BackupStatus } from '../../mongodb/plan/protection/backup/types.ts';
 import {
   type DeepReadonly,
   durationText,
@@ -208,3 +209,9 @@ export const storedNameOf = (status: StoredName | undefined): string | undefined
 /** Empty without a name. */
 export const withStoredName = (name: string | undefined): { readonly pbmName?: string } =>
   name === undefined ? {} : { pbmName: name };
+
+/** The first backup is a continuation of the second. */
+export const usesFilesOf = (
+  { continues }: Partial<BackupStatus> = {},
+  snapshot: Partial<BackupStatus> = {},
+): boolean => continues !== undefined && continues.snapshot === storedNameOf(snapshot);

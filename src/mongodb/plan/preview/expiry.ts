@@ -1,6 +1,7 @@
 /** When retention is expected to delete a backup, if the schedules keep running. */
 
 import type { Millis } from '../../../base/units.ts';
+import { usesFilesOf } from '../../../model/kinds/backup.ts';
 import { nextCronRun } from '../core/windows.ts';
 import { timeOf } from '../protection/backup/catalog/restorePoints.ts';
 import { isAutomatic, millisOf } from '../protection/backup/desired.ts';
@@ -13,7 +14,7 @@ interface Listed {
 
 /**
  * Infinite for a backup that stays until somebody deletes it. `all` are the Backups of its database. Retention waits longer
- * while a restore, a proof or a continuation needs the backup.
+ * while a restore or a proof needs the backup.
  */
 export function expectedExpiry(
   backup: Listed,
@@ -21,13 +22,23 @@ export function expectedExpiry(
   policy: DesiredBackup | undefined,
   now: Millis,
 ): Millis {
-  const { spec, status = {} } = backup;
+  const users = [backup, ...all.filter(({ status }) => usesFilesOf(status, backup.status))];
+  return Math.max(...users.map((each) => ownExpiry(each, all, policy, now)));
+}
+
+function ownExpiry(
+  { spec, status = {} }: Listed,
+  all: readonly Listed[],
+  policy: DesiredBackup | undefined,
+  now: Millis,
+): Millis {
   if (spec.schedule === undefined) return timeOf(status.finishedAt) + millisOf(spec.expireAfter, Infinity);
   if (policy === undefined) return Infinity;
   const later = all.filter(
     (other) =>
       other.spec.schedule !== undefined &&
       other.status?.state === 'Succeeded' &&
+      other.status.continues === undefined &&
       timeOf(other.status.restoreTo) > timeOf(status.restoreTo),
   );
   const schedules = policy.schedules.filter(({ storage = policy.storage }) => storage === status.storage);

@@ -1,5 +1,6 @@
 /** The restorable time that goes with deleted backups. */
 import { formatMoment, type Millis } from '../../../base/units.ts';
+import { usesFilesOf } from '../../../model/kinds/backup.ts';
 import type { BackupStatus } from '../protection/backup/types.ts';
 
 const NAMED = 20;
@@ -44,19 +45,23 @@ const spansOf = ({
     ? [{ from: Date.parse(restoreTo), to: Date.parse(restorableUntil) }]
     : [];
 
-/** The part of an archive that only this snapshot can restore, among `backups`. Undefined if there is none. */
-export function timeLostWith(
-  { metadata, status = {} }: Listed,
-  backups: readonly Listed[],
-): string | undefined {
-  if (!status.continuous) return undefined;
-  const covered = backups
-    .filter((other) => other.metadata.uid !== metadata.uid && !other.metadata.deletionTimestamp)
-    .flatMap(({ status: other = {} }) => {
-      // The status of an older snapshot follows the archive with a delay.
-      const grows = other.continuous && other.storage === status.storage && !other.rangeEndReason;
-      const spans = other.prefix === status.prefix ? spansOf(other) : [];
-      return spans.map((span) => (grows ? { ...span, to: Number.POSITIVE_INFINITY } : span));
-    });
-  return lostTimeText(covered.reduce(without, spansOf(status)))[0];
+/** The parts of a backup's range that none of the others restores. */
+function uncovered({ status = {} }: Listed, others: readonly Listed[]): readonly Span[] {
+  const covered = others.flatMap(({ status: other = {} }) => {
+    // The status of an older snapshot follows the archive with a delay.
+    const grows = other.continuous && other.storage === status.storage && !other.rangeEndReason;
+    const spans = other.prefix === status.prefix ? spansOf(other) : [];
+    return spans.map((span) => (grows ? { ...span, to: Number.POSITIVE_INFINITY } : span));
+  });
+  return covered.reduce(without, spansOf(status));
+}
+
+/** The part of an archive that only this snapshot and its continuations can restore. Undefined if there is none. */
+export function timeLostWith(backup: Listed, backups: readonly Listed[]): string | undefined {
+  if (!backup.status?.continuous) return undefined;
+  const { lost = [], kept = [] } = Object.groupBy(
+    backups.filter(({ metadata }) => metadata.uid !== backup.metadata.uid && !metadata.deletionTimestamp),
+    ({ status }) => (usesFilesOf(status, backup.status) ? 'lost' : 'kept'),
+  );
+  return lostTimeText([backup, ...lost].flatMap((each) => uncovered(each, kept)))[0];
 }

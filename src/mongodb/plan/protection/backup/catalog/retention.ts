@@ -4,7 +4,7 @@
  */
 
 import { DAY, type Millis } from '../../../../../base/units.ts';
-import { storedNameOf } from '../../../../../model/kinds/backup.ts';
+import { usesFilesOf } from '../../../../../model/kinds/backup.ts';
 import { type PlannerInput, perInput } from '../../../core/planner.ts';
 import { isAutomatic, millisOf } from '../desired.ts';
 import { type Destination, destinationsOf } from '../destinations.ts';
@@ -175,9 +175,7 @@ export function expiredOn(input: PlannerInput, { confirmed, held }: Safeguards):
     ...held,
     ...[goodBackups(input), completedBackups(input)].map(provenPredecessor),
     ...failedRuns(input),
-    ...live.filter(({ status }) =>
-      continuations.some((each) => each.status.continues?.snapshot === storedNameOf(status)),
-    ),
+    ...live.filter(({ status }) => continuations.some((each) => usesFilesOf(each.status, status))),
     ...(window?.needed ?? []),
   ]);
   return [...expired].filter((backup) => !kept.has(backup));
