@@ -15,12 +15,10 @@ export async function withCheckedContinuations(
   const known = new Map<string, StoredBackups | undefined>(found.map((each) => [each.prefix, each]));
   const beside = async (own: StoredBackups, name: string | undefined): Promise<StoredBackups | undefined> => {
     const path = name === undefined ? own.prefix : posix.join(own.prefix, '..', name);
-    if (!known.has(path))
-      known.set(
-        path,
-        (await list(path)).find(({ prefix }) => prefix === ''),
-      );
-    return known.get(path);
+    if (known.has(path)) return known.get(path);
+    const top = (await list(path)).find(({ prefix }) => prefix === '');
+    known.set(path, top);
+    return top;
   };
   const check = async (own: StoredBackups, backup: BackupInfo): Promise<readonly BackupInfo[]> => {
     const continues = backup.snapshot?.continues;

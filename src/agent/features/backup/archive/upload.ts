@@ -61,11 +61,8 @@ export const beginTimeline = (upload: Upload, start: Position): Promise<void> =>
 
 /** Data that has returned may have more entries of the tip's term. Those of later terms may be from after its return. */
 async function finishTerm(upload: Upload): Promise<void> {
-  const {
-    writer: { tip },
-    member,
-    until,
-  } = upload;
+  const { member, until } = upload;
+  const { tip } = upload.writer;
   if (tip === undefined || !(await hasEntry(member, tip.end))) return;
   const { before } = await findBoundary(member, tip.end, until, ({ term }) => term > tip.end.term);
   await continueTimeline({ ...upload, until: before, shared: undefined });

@@ -13,7 +13,7 @@ import { copiesOf } from '../../../plan/protection/backup/destinations.ts';
 import { run } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { done, factsOf, failed, member, type Work } from '../../core/work.ts';
-import { type candidateOf, offerBackup } from '../backup/catalog/imports.ts';
+import { type ListedCandidate, offerBackup } from '../backup/catalog/imports.ts';
 import { repositoryOf } from '../backup/snapshots/jobs.ts';
 
 /** A missing BackupStorage or Secret is not among them, because it may be about to be applied. */
@@ -23,9 +23,9 @@ const FAILURES_BEFORE_COPIES = 5;
 
 /** The storage has usable backups, but the search does not choose among them. */
 export class ChoiceNeeded extends Error {
-  readonly choices: readonly ReturnType<typeof candidateOf>[];
+  readonly choices: readonly ListedCandidate[];
 
-  constructor({ cause, choices }: RecoveryRefusal<ReturnType<typeof candidateOf>>) {
+  constructor({ cause, choices }: RecoveryRefusal<ListedCandidate>) {
     super(cause);
     this.choices = choices;
   }

@@ -110,12 +110,8 @@ export const OWN_DATA_STEPS: StepTable<StepOf<'findOwnData'>> = {
   findOwnData: {
     ...BACKGROUND_STEP,
     target: clusterTarget,
-    onSuccess: (
-      before,
-      { chosen },
-      { dataSource, searchedStorage, obstacle: cause, recoveryPoints: points = [] },
-      { now },
-    ) => {
+    onSuccess: (before, { chosen }, result, { now }) => {
+      const { dataSource, searchedStorage, obstacle: cause, recoveryPoints: points = [] } = result;
       const state = withoutSearch(before);
       if (!before.searchesOwnData) return state;
       if (cause !== undefined) return { ...before, sourceChoices: { cause, points, at: now } };

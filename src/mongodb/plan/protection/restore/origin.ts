@@ -16,10 +16,9 @@ export const isOwnData = ({ backupPrefix }: State, { prefix }: RestoreSource): b
 
 /** Why the writes after a full restore can be restored only from a new snapshot; null if they need none. */
 export function continuationObstacle(input: PlannerInput, { source }: AcceptedRestore): string | null {
-  if (source === null) return missingFeature(input.all, 'continuations');
-  if (!source.continuous) return `backup ${source.name} is not a snapshot of a recovery window`;
+  if (source && !source.continuous) return `backup ${source.name} is not a snapshot of a recovery window`;
   // That database's retention would have to keep it.
-  if (!isOwnData(input.state, source)) return `backup ${source.name} belongs to another database`;
+  if (source && !isOwnData(input.state, source)) return `backup ${source.name} belongs to another database`;
   return missingFeature(input.all, 'continuations');
 }
 

@@ -331,10 +331,8 @@ function nextStage(
       : input.state;
   const next = remaining.find(({ needed }) => needed(restore, { ...input, state: before }));
   if (outcome === undefined && (next === undefined || next.section === 'cleanup')) {
-    const noted = [...resultNotes(input, restore), unprotectedWarning(input, restore)].reduce(
-      withWarning,
-      restore,
-    );
+    const notes = [...resultNotes(input, restore), unprotectedWarning(input, restore)];
+    const noted = notes.reduce(withWarning, restore);
     const proven = withDataProven(withActive(before, noted), noted, now);
     return nextStage({ ...input, state: proven }, proven.restore?.active ?? restore, remaining);
   }

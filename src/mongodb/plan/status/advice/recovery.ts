@@ -20,7 +20,6 @@ import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
 import {
   allStoredBackups,
   backupsOf,
-  type goodBackups,
   startingPoints,
   storedBackups,
 } from '../../protection/backup/catalog/backups.ts';
@@ -31,6 +30,7 @@ import { byReach, hasOplog, reachOf } from '../../protection/backup/catalog/sele
 import { suspectWarnings } from '../../protection/backup/catalog/suspects.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
 import { backupState } from '../../protection/backup/state.ts';
+import type { BackupRequest } from '../../protection/backup/types.ts';
 import { hasIntactSource, rebuildsInPlace, replaceRemedy, resyncRemedy } from './damagedFiles.ts';
 
 /**
@@ -134,7 +134,7 @@ interface RestorePoint {
 }
 
 /** A drill may have failed for reasons of its own. Earlier data is the last resort. */
-const usableBackups = (input: PlannerInput): ReturnType<typeof goodBackups> =>
+const usableBackups = (input: PlannerInput): readonly BackupRequest[] =>
   [
     startingPoints(input),
     storedBackups(input).filter(({ status }) => status.problem?.reason === 'DrillFailed'),

@@ -90,11 +90,10 @@ export async function importBackup(
   return null;
 }
 
+export type ListedCandidate = ReturnType<typeof candidateOf>;
+
 /** Imports the backup, so that a remedy can name it. */
-export async function offerBackup(
-  store: Store,
-  backup: ReturnType<typeof candidateOf>,
-): Promise<RecoveryPoint> {
+export async function offerBackup(store: Store, backup: ListedCandidate): Promise<RecoveryPoint> {
   const object = (await importBackup(store, backup.listed)) ?? backup.listed.existing;
   return {
     directory: backup.status.prefix ?? '',
