@@ -80,6 +80,13 @@ interface Check {
   damage?: { readonly since: Millis; readonly at: Millis } | undefined;
 }
 
+function fingerprintOf({ password }: SnapshotRepository, sizes: Sizes): string {
+  const hash = createHash('sha256').update(password.reveal());
+  for (const [key, size] of sizes)
+    if (key.startsWith(`${REPOSITORY}/`) && !key.includes('/locks/')) hash.update(`${key} ${size}\n`);
+  return hash.digest('hex');
+}
+
 export class RepositoryChecks {
   readonly #tools: ResticTools;
   readonly #work: WorkGroup;
@@ -103,10 +110,7 @@ export class RepositoryChecks {
       verdict: { problemOf: () => undefined },
     };
     this.#checks.set(location, check);
-    const hash = createHash('sha256').update(repository.password.reveal());
-    for (const [key, size] of sizes)
-      if (key.startsWith(`${REPOSITORY}/`) && !key.includes('/locks/')) hash.update(`${key} ${size}\n`);
-    const fingerprint = hash.digest('hex');
+    const fingerprint = fingerprintOf(repository, sizes);
     const [{ damage }, at] = [check, performance.now()];
     const isExpired = damage && at - damage.at > Math.min((damage.at - damage.since) / 4, DAMAGE_RECHECK);
     if (check.fingerprint !== fingerprint || isExpired)
@@ -122,14 +126,8 @@ export class RepositoryChecks {
           (error: unknown) => {
             // A single failure is often only the lock of a snapshot or a prune.
             const result = storageFailure(repository.storage, explained(error));
-            return {
-              fingerprint: null,
-              hasFailed: true,
-              verdict: {
-                ...check.verdict,
-                ...(check.hasFailed && !result.ok && { failure: result.message }),
-              },
-            };
+            const failure = check.hasFailed && !result.ok && { failure: result.message };
+            return { fingerprint: null, hasFailed: true, verdict: { ...check.verdict, ...failure } };
           },
         )
         .then((result) => void Object.assign(check, result, { running: null }));

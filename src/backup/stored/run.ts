@@ -48,6 +48,8 @@ function backgroundWork(command: StorageCommand): string | null {
   return command.kind === 'deleteBackup' && isSnapshotName(command.backup) ? 'pruning' : null;
 }
 
+const done = { ok: true, found: [] } as const;
+
 /** One for each process that reaches storages. It keeps what outlasts a command. */
 export class StorageCommands {
   readonly #work: WorkGroup;
@@ -108,21 +110,10 @@ export class StorageCommands {
           const search = await this.#searches.answer(command, (stop, read) =>
             withStorage(storage, stop, read),
           );
-          return { ok: true, found: [], search };
+          return { ...done, search };
         }
-        if (command.kind === 'protection' || command.kind === 'extendLocks') {
-          if (storage.type !== 's3') throw new Error('only an S3 bucket has Object Lock');
-          const bucket = new (await import('../storage/objectLock.ts')).Bucket(storage, signal);
-          return this.#testNames.use(storageLocation(storage), async (key) =>
-            command.kind === 'protection'
-              ? { ok: true, found: [], protection: await bucket.protection(key) }
-              : {
-                  ok: true,
-                  found: [],
-                  lockedUntil: await bucket.extendLocks(key, command.folders, () => advance?.()),
-                },
-          );
-        }
+        if (command.kind === 'protection' || command.kind === 'extendLocks')
+          return this.#onBucket(command, signal, advance);
         files = await openStorage(
           storage,
           signal,
@@ -144,6 +135,21 @@ export class StorageCommands {
     }
   }
 
+  async #onBucket(
+    command: Extract<StorageCommand, { readonly kind: 'protection' | 'extendLocks' }>,
+    signal: AbortSignal,
+    advance: () => void = () => {},
+  ): Promise<StorageResult> {
+    const { storage } = command;
+    if (storage.type !== 's3') throw new Error('only an S3 bucket has Object Lock');
+    const bucket = new (await import('../storage/objectLock.ts')).Bucket(storage, signal);
+    return this.#testNames.use(storageLocation(storage), async (key) =>
+      command.kind === 'protection'
+        ? { ...done, protection: await bucket.protection(key) }
+        : { ...done, lockedUntil: await bucket.extendLocks(key, command.folders, advance) },
+    );
+  }
+
   async #dispatch(
     files: StorageFiles,
     command: Exclude<StorageCommand, { readonly kind: 'searchOplog' | 'protection' | 'extendLocks' }>,
@@ -151,7 +157,6 @@ export class StorageCommands {
   ): Promise<StorageResult> {
     const password = command.snapshots?.password;
     const repository = password && { storage: command.storage, password };
-    const done = { ok: true, found: [] } as const;
     switch (command.kind) {
       case 'marker':
         return runMarkerCommand(files, command);
