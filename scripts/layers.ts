@@ -51,7 +51,7 @@ export const MODULES: readonly Module[] = [
   {
     name: 'security',
     purpose: 'certificate authorities, encrypted secrets, tokens',
-    imports: WITHOUT_PLANNERS,
+    imports: [...WITHOUT_PLANNERS, 'system/logRotation.ts'],
   },
   { name: 'channel', purpose: 'both ends of the agent channel', imports: [...WITHOUT_PLANNERS, 'net'] },
   {
@@ -204,6 +204,7 @@ export const PLANNER_LAYERS: Layers = [
   ['protection/rehearsal/', 'rehearsals of upgrades and index changes on a copy'],
   ['protection/proof/', 'restoring a part of each snapshot'],
   ['protection/drill/', 'restore drills'],
+  ['changes/volumes/', 'expanding volumes'],
   ['seeding/', 'filling a new member from a snapshot'],
   ['repair/', 'lost hosts, damaged members, resyncs and replacements'],
   ['patches/', 'choosing a patch release, and watching the members that get it'],

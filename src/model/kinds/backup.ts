@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import type { BackupStatus } from '../../mongodb/plan/protection/backup/types.ts';
 import {
   type DeepReadonly,
   durationText,
@@ -212,6 +211,6 @@ export const withStoredName = (name: string | undefined): { readonly pbmName?: s
 
 /** The first backup is a continuation of the second. */
 export const usesFilesOf = (
-  { continues }: Partial<BackupStatus> = {},
-  snapshot: Partial<BackupStatus> = {},
+  { continues }: Pick<NonNullable<Backup['status']>, 'continues'> = {},
+  snapshot?: StoredName,
 ): boolean => continues !== undefined && continues.snapshot === storedNameOf(snapshot);

@@ -16,6 +16,7 @@ import { planShardRemoval } from './changes/shardRemoval/planner.ts';
 import { planSuppliedCertificates } from './changes/tls/rotateTls.ts';
 import { planPasswordRotation } from './changes/users/passwordRotation.ts';
 import { planSystemUsers, planUsers, userWork } from './changes/users/users.ts';
+import { planVolumes } from './changes/volumes/planner.ts';
 import type { Decision, Plan } from './core/decisions.ts';
 import { views } from './core/interpret.ts';
 import { asMaintenance } from './core/maintenanceLocks.ts';
@@ -44,7 +45,6 @@ import {
 } from './lifecycle/provisioning/infrastructure.ts';
 import { planOwnership } from './lifecycle/provisioning/ownership.ts';
 import { planResources } from './lifecycle/provisioning/runtimes.ts';
-import { planVolumes } from './lifecycle/provisioning/volumes.ts';
 import { planDeletion, planSuspend } from './lifecycle/removal/removal.ts';
 import { planSuspension } from './lifecycle/removal/suspension.ts';
 import { planShards } from './lifecycle/sharding/sharding.ts';

@@ -122,7 +122,10 @@ test.each(Object.entries(SHAPES))(
       await db.apply({});
       await expectData(last);
     }
-    const { items } = await stack.server.api.request<{ items: Backup[] }>('GET', '/api/v1/namespaces/default/backups');
+    const { items } = await stack.server.api.request<{ items: Backup[] }>(
+      'GET',
+      '/api/v1/namespaces/default/backups',
+    );
     const withFiles = items.filter(({ status }) => status?.snapshot && !status.continues);
     expect(withFiles.map(({ metadata }) => metadata.name)).toEqual([snapshot]);
   },

@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../../base/units.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
+import { ELECTION_GRACE } from './limits.ts';
 
 export type ReplicaSetStage = 'bootstrap' | 'users' | 'ready';
 
@@ -29,3 +30,7 @@ export interface ReplicaSetState {
   /** The feature compatibility version last reported by a primary, for use while there is none. */
   readonly fcv?: string;
 }
+
+/** Belay has just made the primary step down, so an election is expected. */
+export const isHandingOver = ({ handedOverAt }: ReplicaSetState, now: Millis): boolean =>
+  handedOverAt !== undefined && Math.abs(now - handedOverAt) <= ELECTION_GRACE;

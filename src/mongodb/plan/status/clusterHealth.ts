@@ -284,7 +284,8 @@ function plannedAs(context: Context, view: MemberView, cause: MemberCause): Plan
     const missed = member.awaitsStart || dropped || member.lost || votes(context, view);
     return (down && missed) || NOT_STARTED.includes(member.stage) ? null : settling;
   }
-  return awaitsHeartbeat(context, view) ? settling : null;
+  if (!awaitsHeartbeat(context, view)) return null;
+  return isRecent(member.recoveredAt, context.now) ? { ...settling, cause: 'Starting' } : settling;
 }
 
 const isRecent = (at: Millis | undefined, now: Millis, grace: Millis = HEARTBEAT_GRACE): boolean =>
@@ -305,7 +306,7 @@ function awaitsHeartbeat(context: Context, view: MemberView): boolean {
     RESTARTING.includes(member.stage) || isRecent(member.recoveredAt, now);
   const reporter = peerReportingDown(view, all);
   if (reporter !== null) return hasRestarted(view) || hasRestarted(reporter);
-  if (role === 'SECONDARY' && lagOf(view, all) !== null) return false;
+  if (role === 'SECONDARY' && lagOf(view, all) !== null) return hasRestarted(view);
   const { replicaSet } = view.member;
   return (
     isElecting(context, replicaSet) ||

@@ -4,8 +4,11 @@ import { DAY } from '../../../../base/units.ts';
 import { PROBLEM_CODES } from '../../../../model/kinds/problemTable.ts';
 import { reasonOf } from '../../../../model/kinds/statusProblem.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
+import { viewsOfSet } from '../../core/cluster.ts';
+import { primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ConditionState, ProblemDraft, Report } from '../../core/problems.ts';
+import { isHandingOver } from '../../core/replicaSetState.ts';
 import { goodBackups, storageObstacle } from './catalog/backups.ts';
 import { catalogProblems } from './catalog/problems.ts';
 import { readBackProblems } from './catalog/readBackStatus.ts';
@@ -24,7 +27,8 @@ export function backupReports(input: PlannerInput): readonly Report[] {
   const isPaused = obstacle?.code === 'BackupsPaused';
   // A pause stops new backups, but the members keep saving the oplog.
   const interruption = isPaused ? databaseObstacle(withoutPause(input)) : obstacle;
-  const isRunning = interruption === null;
+  const isRunning =
+    interruption === null || (interruption.code === 'BackupsAwaitPrimary' && electsAsPlanned(input));
   const problems = [
     ...(isPaused ? [obstacle] : []),
     ...(isRunning ? [] : [interruption]),
@@ -39,6 +43,12 @@ export function backupReports(input: PlannerInput): readonly Report[] {
     ...(isRunning ? unfinishedChecks(input) : []),
   ].sort((a, b) => PROBLEM_CODES.indexOf(a.code) - PROBLEM_CODES.indexOf(b.code));
   return [...problems.map((each) => withLastError(input, each)), readyCondition(input)];
+}
+
+/** Each replica set without a primary has just been told to elect one. */
+function electsAsPlanned(input: PlannerInput): boolean {
+  const electing = input.state.replicaSets.filter(({ name }) => primaryOf(viewsOfSet(input, name)) === null);
+  return electing.length > 0 && electing.every((set) => isHandingOver(set, input.now));
 }
 
 const withoutPause = (input: PlannerInput): PlannerInput => ({

@@ -8,9 +8,9 @@ import { awaitsClone } from '../../core/activity/restore.ts';
 import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, majority } from '../../core/interpret.ts';
-import { ELECTION_GRACE } from '../../core/limits.ts';
 import { workOf } from '../../core/memberWork.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { isHandingOver } from '../../core/replicaSetState.ts';
 import { stepText } from '../../core/stepNames.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
@@ -214,11 +214,7 @@ function otherObstacle(input: PlannerInput, request: AcceptedRestore): string | 
   const backup = runningBackup(state);
   if (backup !== null) return `backup ${backup} is running`;
   // The election after a planned step-down is no damage, and the rest of the oplog can be saved only after it.
-  const electing =
-    !hasPrimaries(input) &&
-    state.replicaSets.some(
-      ({ handedOverAt: at }) => at !== undefined && Math.abs(now - at) <= ELECTION_GRACE,
-    );
+  const electing = !hasPrimaries(input) && state.replicaSets.some((set) => isHandingOver(set, now));
   if (electing) return 'a new primary is being elected';
   const yields = now - waitingSince(input, request) < YIELD_LIMIT && hasPrimaries(input);
   return (

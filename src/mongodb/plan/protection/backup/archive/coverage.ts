@@ -2,9 +2,9 @@
 
 import { hasBackupMember, hasTakenOver } from '../../../core/activity/adoption.ts';
 import { awaitsClone, restoreStopsBackups } from '../../../core/activity/restore.ts';
-import { ELECTION_GRACE } from '../../../core/limits.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
+import { isHandingOver } from '../../../core/replicaSetState.ts';
 import { goodBackups, hasArchive, startingPoints, storageObstacle, storageOf } from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
 import { problemsOfEach } from '../destinations.ts';
@@ -126,11 +126,9 @@ export function archiveProblems(input: PlannerInput, isRunning: boolean): readon
   const backlogs = problemsOfEach(input, (each) => [oplogRunningOut(each)]);
   if (!isContinuous(input)) return backlogs;
   // After a planned step-down, the new primary takes over within the archive's usual delay.
-  const isHandingOver = input.state.replicaSets.some(
-    ({ handedOverAt: at }) => at !== undefined && Math.abs(input.now - at) <= ELECTION_GRACE,
-  );
+  const isPlanned = input.state.replicaSets.some((set) => isHandingOver(set, input.now));
   const isStarting = (lag: ProblemDraft | null): boolean =>
-    isRunning && !isHandingOver && lag?.code === 'ArchiveStarting';
+    isRunning && !isPlanned && lag?.code === 'ArchiveStarting';
   return [
     ...backlogs,
     ...problemsOfEach(input, (each) => [missingPassword(each)]),
