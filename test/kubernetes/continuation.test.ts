@@ -127,8 +127,10 @@ describe.skipIf(ownCluster() === undefined)('a manifest that is applied again', 
       await db.delete({ claims: true });
 
       await db.apply();
-      await advised(team, 'typo', 'RestoreBackup');
-      const { remedies = [] } = await db.status();
+      const { remedies = [] } = await until('the choice', async () => {
+        const status = await db.status();
+        return status?.problems?.some(({ code }) => code === 'DataSourceUnavailable') && status;
+      });
       expect(remedies.map(({ action }) => action)).toEqual(['RestoreBackup', 'RestoreBackup']);
       const directory = / in (\S+)/.exec(remedies[0]!.description)![1];
       await db.start({ dataSource: { storage: 'main', directory } });
