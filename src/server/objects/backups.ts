@@ -3,7 +3,7 @@
 import { X509Certificate } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
-import { malformed, type Problem, refused } from '../../base/error.ts';
+import { type BelayError, malformed, type Problem, refused } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import {
   isKind,
@@ -13,6 +13,7 @@ import {
   type StoredObject,
 } from '../../engine/store.ts';
 import type { Backup, BelayObject, SecretDocument, Warning } from '../../model/index.ts';
+import { usesFilesOf } from '../../model/kinds/backup.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { isBackupsOnlySpec, onlySnapshotsText } from '../../model/kinds/backupsOnly.ts';
 import { keepsBackupsByDefault, refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
@@ -307,11 +308,10 @@ async function refuseNeeded(
 async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Promise<void> {
   const { state, problem, storage, restoreTo } = backup.status ?? {};
   const database = await store.get(databaseKeyOf(backup));
-  if (state !== 'Succeeded' || problem !== undefined || database === null || !isBackupOf(backup, database))
-    return;
+  if (state !== 'Succeeded' || problem !== undefined || database === null) return;
   const policy = database.spec.backup;
   if (policy?.enabled !== true || !storage || !destinationStorages(database.spec).includes(storage)) return;
-  const others = (await backupsOn(store, { namespace: backup.metadata.namespace, name: storage })).filter(
+  const usable = (await backupsOn(store, { namespace: backup.metadata.namespace, name: storage })).filter(
     (other) =>
       isBackupOf(other, database) &&
       other.metadata.uid !== backup.metadata.uid &&
@@ -319,9 +319,19 @@ async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Pro
       other.status?.state === 'Succeeded' &&
       other.status.problem === undefined,
   );
+  // The deletion of an imported Backup leaves its files.
+  const { continuations = [], others = [] } = Object.groupBy(usable, ({ status }) =>
+    backup.metadata.finalizers.length > 0 && usesFilesOf(status ?? {}, backup.status ?? {})
+      ? 'continuations'
+      : 'others',
+  );
+  const lost = isBackupOf(backup, database) ? [backup, ...continuations] : continuations;
+  if (lost.length === 0) return;
   const archived = others.filter(({ status }) => status?.continuous);
-  if (policy.recoveryWindow !== undefined && backup.status?.continuous)
-    return refuseArchiveBase(backup, archived, storage === policy.storage ? [] : ['--storage', storage]);
+  if (policy.recoveryWindow !== undefined && backup.status?.continuous) {
+    if (lost.every((each) => archived.some((other) => replaces(other, each)))) return;
+    throw lastSnapshot(backup, storage === policy.storage ? [] : ['--storage', storage]);
+  }
   // The previous method saves the oplog until the archive has a snapshot.
   const isBase =
     policy.recoveryWindow === undefined
@@ -334,20 +344,19 @@ async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Pro
     );
 }
 
-/** `others` are the database's other usable snapshots with an archive on the same storage. */
-function refuseArchiveBase(
-  { metadata, spec, status }: StoredObject<'Backup'>,
-  others: readonly StoredObject<'Backup'>[],
+/** Both are usable snapshots with an archive on the same storage. */
+const replaces = ({ status: other }: StoredObject<'Backup'>, { status }: StoredObject<'Backup'>): boolean =>
+  timeOf(other?.restoreTo) > timeOf(status?.restoreTo) ||
+  (other?.prefix === status?.prefix &&
+    other?.restorableUntil !== undefined &&
+    other.rangeEndReason === undefined);
+
+function lastSnapshot(
+  { metadata, spec }: StoredObject<'Backup'>,
   storageFlag: readonly string[],
-): void {
-  const replaces = ({ status: other }: StoredObject<'Backup'>): boolean =>
-    timeOf(other?.restoreTo) > timeOf(status?.restoreTo) ||
-    (other?.prefix === status?.prefix &&
-      other?.restorableUntil !== undefined &&
-      other.rangeEndReason === undefined);
-  if (others.some(replaces)) return;
+): BelayError {
   const { name } = spec.mongodbResourceRef;
-  throw refused(
+  return refused(
     `backup ${metadata.name} is the last snapshot that the oplog archive of ${name} continues`,
     `take another first: ${belay(metadata.namespace, 'backup', 'create', name, ...storageFlag)}`,
   );

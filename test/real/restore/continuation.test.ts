@@ -128,5 +128,6 @@ test.each(Object.entries(SHAPES))(
     );
     const withFiles = items.filter(({ status }) => status?.snapshot && !status.continues);
     expect(withFiles.map(({ metadata }) => metadata.name)).toEqual([snapshot]);
+    expect((await stack.belay(['backup', 'delete', snapshot, '--yes'])).err).toContain('the last snapshot');
   },
 );
