@@ -25,6 +25,7 @@ async function statusWith(remedies: unknown) {
     rollout: { restarts: [], awaited: [] },
     notReady: [],
     resizing: [],
+    warnings: [],
     holds: [],
     outcome: pending('StatefulSetNotReady', 'not ready'),
   } as never);

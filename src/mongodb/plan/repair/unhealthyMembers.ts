@@ -1,6 +1,5 @@
 import { formatDuration } from '../../../base/units.ts';
 import { isBackupsOnly } from '../core/activity/adoption.ts';
-import { snapshotMembers } from '../core/activity/backup.ts';
 import { isSeeding } from '../core/activity/filling.ts';
 import { holdsNewShards } from '../core/activity/shardRemoval.ts';
 import type { Decision } from '../core/decisions.ts';
@@ -23,6 +22,7 @@ import { behind, type Planner, type PlannerInput, verdict, wait } from '../core/
 import { isRouter, stayingMembers, wantedMembers } from '../core/topology.ts';
 import { noPrimary } from '../lifecycle/bootstrap/bootstrap.ts';
 import { lostQuorum, quorumLost } from '../lifecycle/membership/quorum.ts';
+import { mayLagForSnapshot } from '../protection/backup/state.ts';
 
 /** A running cluster has converged only when every member is known to be healthy. Reports a wait for each that is not. */
 export const planHealth: Planner = (input) => {
@@ -89,7 +89,7 @@ function notHealthyYet(
     return [wait('InitialSync', `${name} initial sync${far}`, name)];
   }
   if (state !== 'SECONDARY') return waiting(`is ${state}`);
-  if (snapshotMembers(input.state).includes(name)) return []; // expected to lag
+  if (mayLagForSnapshot(input.state, name, input.now)) return [];
   // The state alone does not explain why a secondary is unhealthy, so report its lag.
   const lag = lagOf(view, members);
   return waiting(

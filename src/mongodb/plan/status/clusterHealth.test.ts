@@ -13,7 +13,6 @@ import {
 import { MINUTE } from '../../../base/units.ts';
 import { healthSchema } from '../../../model/kinds/health.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
-import { withMember } from '../core/state.ts';
 import { withBackup } from '../protection/backup/state.ts';
 import type { ActiveRestore } from '../protection/restore/types.ts';
 import { advance } from '../updateState.ts';
@@ -78,13 +77,6 @@ test.each([
   const { state, ...rest } = situation({ 2: LAGGING }, 3);
   const after = withBackup(state, { idleSince: -elapsed, lastLocked: [member] });
   expect(statusOf({ ...rest, state: after }).phase).toBe(phase);
-});
-
-test('a lag just after a restart may come from an old heartbeat', () => {
-  const { state, ...rest } = situation({ 2: LAGGING }, 3);
-  const after = (elapsed: number) =>
-    statusOf({ ...rest, state: withMember(state, 'orders-2', { recoveredAt: -elapsed }) });
-  expect([after(2_000).health?.state, after(MINUTE).health?.state]).toEqual(['Healthy', 'Degraded']);
 });
 
 test('a start with the container is planned, until it fails or takes too long', () => {

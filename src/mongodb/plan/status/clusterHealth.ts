@@ -40,6 +40,7 @@ import { isPlannedOutage, RESUME_GRACE } from '../core/resume.ts';
 import { memberOf, plannedMember } from '../core/state.ts';
 import { isRouter, memberHost } from '../core/topology.ts';
 import type { MemberStage, State } from '../core/types.ts';
+import { mayLagForSnapshot } from '../protection/backup/state.ts';
 import { holdOf } from '../protection/restore/planner.ts';
 
 interface Input extends Cluster {
@@ -191,7 +192,6 @@ function absentVoters({ set, all }: Context): readonly Fault[] {
 
 // ── planned faults ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-const CATCH_UP_GRACE: Millis = MINUTE;
 const NOT_STARTED: readonly MemberStage[] = ['planned', 'imported', 'deployed'];
 const JOINING: readonly MemberStage[] = [...NOT_STARTED, 'healthy', 'syncing'];
 const RESTARTING: readonly MemberStage[] = ['reloading', 'upgrading'];
@@ -225,12 +225,10 @@ const startsWithContainer = (view: MemberView, cause: MemberCause | null, now: M
 /** After a snapshot, the member's report can still show the lock for a moment, and the member has to catch up. */
 function isSnapshotLocked({ state, now, all }: Context, view: MemberView): boolean {
   if (view.database === null) return false;
-  const locked = view.database.replication?.fsyncLocked === true;
-  const lags = (lagOf(view, all) ?? 0) > view.lagLimit;
-  if (snapshotMembers(state).includes(view.member.name)) return locked || lags;
-  const { idleSince, lastLocked } = state.backup ?? {};
-  if (locked) return isRecent(idleSince, now);
-  return lags && lastLocked?.includes(view.member.name) === true && isRecent(idleSince, now, CATCH_UP_GRACE);
+  const { name } = view.member;
+  return view.database.replication?.fsyncLocked
+    ? snapshotMembers(state).includes(name) || isRecent(state.backup?.idleSince, now)
+    : (lagOf(view, all) ?? 0) > view.lagLimit && mayLagForSnapshot(state, name, now);
 }
 
 function isOutside(context: Context, view: MemberView): boolean {
@@ -297,6 +295,9 @@ const stepDownOf = ({ replicaSets }: State, name: string): Millis | undefined =>
 const isElecting = ({ state, set, now }: Context, name: string): boolean =>
   isRecent(stepDownOf(state, name), now, ELECTION_GRACE) && primaryOf(set) === null;
 
+/** The lag that a heartbeat from during a restart can show. */
+const RESTART_LAG: Millis = 5 * MINUTE;
+
 /** The member is up, but some reports still describe the time before a planned restart or step-down. */
 function awaitsHeartbeat(context: Context, view: MemberView): boolean {
   const { state, all, set, now } = context;
@@ -306,7 +307,8 @@ function awaitsHeartbeat(context: Context, view: MemberView): boolean {
     RESTARTING.includes(member.stage) || isRecent(member.recoveredAt, now);
   const reporter = peerReportingDown(view, all);
   if (reporter !== null) return hasRestarted(view) || hasRestarted(reporter);
-  if (role === 'SECONDARY' && lagOf(view, all) !== null) return hasRestarted(view);
+  const lag = lagOf(view, all);
+  if (role === 'SECONDARY' && lag !== null) return hasRestarted(view) && lag <= RESTART_LAG;
   const { replicaSet } = view.member;
   return (
     isElecting(context, replicaSet) ||

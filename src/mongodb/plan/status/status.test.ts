@@ -332,6 +332,7 @@ test('initial sync progress is shown only during the sync', () => {
 test.each([
   ['an unknown lag', { lagMillis: null }, 'Reconciling'],
   ['a missed heartbeat', { healthy: false }, 'Reconciling'],
+  ['the lag of the restart', { lagMillis: 30_000 }, 'Reconciling'],
   ['a long lag', { lagMillis: DAY }, 'Degraded'],
 ])('A7.4 a report of %s (%j) just after a planned restart gives %s', (_, report, phase) => {
   const recovered = advance(

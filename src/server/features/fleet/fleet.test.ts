@@ -145,7 +145,14 @@ test('usage is unknown without agents, and leaves out what the caller may not re
   const usage = (databases: string) =>
     api.call('GET', `/api/v1/fleet-usage?databases=${databases}`, { token: scoped });
   expect((await usage('bank/e,default/absent,default/c')).body.items).toEqual([
-    { namespace: 'default', name: 'c', dataBytes: null, operationsPerSecond: null, disk: null },
+    {
+      namespace: 'default',
+      name: 'c',
+      dataBytes: null,
+      connections: null,
+      operationsPerSecond: null,
+      disk: null,
+    },
   ]);
   for (const databases of ['orders', 'a/b,'.repeat(101)])
     expect((await usage(databases)).body).toMatchObject({

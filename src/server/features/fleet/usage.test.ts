@@ -11,6 +11,7 @@ const member = (replicaSet: string, statistics?: object, status: object = {}, fr
 const measured = (dataBytes: number | null, operationsPerSecond: number) => ({
   dataBytes,
   operationsPerSecond,
+  connections: 3,
 });
 
 test('a sharded cluster has the size of its replica sets, the load of its routers and its fullest disk', () => {
@@ -25,6 +26,7 @@ test('a sharded cluster has the size of its replica sets, the load of its router
   ).toEqual({
     dataBytes: 17,
     operationsPerSecond: 70,
+    connections: 6,
     disk: { member: 'b', totalBytes: 100, freeBytes: 20 },
   });
 });

@@ -28,6 +28,7 @@ function fleet(count: number, fields: object = {}, planned?: object) {
   };
   const databases = Array.from({ length: count }, (_, n) => ({
     metadata: { namespace: `team${n}`, name: 'db' },
+    spec: { backup: { recoveryWindow: '1h' } },
     status: planned ?? status,
   }));
   const jobs = databases.map(({ metadata }) => ({
@@ -39,6 +40,10 @@ function fleet(count: number, fields: object = {}, planned?: object) {
     MongoDB: databases,
     Backup: jobs,
     Restore: jobs,
+    BackupStorage: databases.map(({ metadata }) => ({
+      metadata,
+      status: { usage: { bytes: 30, dailyGrowthBytes: -2 } },
+    })),
     Host: [{ metadata: { name: 'h' } }],
   };
   const host = { connected: true, facts: { features: ['monitor'] } };
@@ -160,4 +165,11 @@ test('queries per host are limited, and an older agent is named as the cause', a
   const code = (host: string) => monitor.ask(host, { kind: 'latest' }).catch((error) => error.code);
   expect((await Promise.all(Array.from({ length: 17 }, () => code('h')))).at(-1)).toBe('TooManyRequests');
   expect(await code('old')).toBe('Unsupported');
+});
+
+test('the window and the size of a storage have series', async () => {
+  const series = await text(fleet(1, {}, { backup: { restorable: [] } }).metrics.scrape(null));
+  expect(series).toMatch(/^belay_backup_recovery_window_seconds\S+ 3600$/m);
+  expect(series).toContain('belay_backup_storage_bytes{namespace="team0",storage="db"} 30');
+  expect(series).toMatch(/^belay_backup_storage_daily_growth_bytes\S+ -2$/m);
 });

@@ -1,6 +1,7 @@
 /** Accessors for the backup policy, and for `state.backup`, which is absent until a database uses backups. */
 import { equalValues } from '../../../../base/equal.ts';
-import { MINUTE } from '../../../../base/units.ts';
+import { MINUTE, type Millis } from '../../../../base/units.ts';
+import { snapshotMembers } from '../../core/activity/backup.ts';
 import { awaitsSafetyBackup } from '../../core/activity/restore.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
@@ -62,3 +63,12 @@ export const isContinuous = ({ desired }: Pick<PlannerInput, 'desired'>): boolea
 
 export const managedUsersOf = ({ users }: State): readonly string[] =>
   users.flatMap(({ db, username, unproven }) => (unproven ? [] : `${db}.${username}`));
+
+/** The member is taking a snapshot, or is catching up after one. */
+export function mayLagForSnapshot(state: State, member: string, now: Millis): boolean {
+  const { idleSince, lastLocked = [] } = backupState(state);
+  return (
+    snapshotMembers(state).includes(member) ||
+    (lastLocked.includes(member) && Math.abs(now - idleSince) <= MINUTE)
+  );
+}

@@ -135,7 +135,7 @@ export function archiveProblems(input: PlannerInput, isRunning: boolean): readon
     agentWithTooFewArchives(input),
     unarchivedOnlyCopy(input),
     ...problemsOfEach(input, (each) => [archiveObstacle(each)].filter(isStarting)),
-    ...coverageProblems(input),
+    ...coverageProblems(input).filter(({ code }) => !isPlanned || code !== 'ArchiveIncomplete'),
   ].filter((each) => each !== null);
 }
 

@@ -188,13 +188,14 @@ test('a deletion waits while a listing says that the range has ended', () => {
 test('the archive may move to the new primary after a planned step-down without a problem', () => {
   const db = new Archived();
   const codes = () => archiveProblems(db.scene(), true).map(({ code }) => code);
-  db.pbm = {};
-  expect(codes()).toEqual(['ArchiveStarting']);
+  const archive = { ...db.pbm['orders-0']!.archive!, state: 'standby' } as const;
+  db.pbm = { 'orders-0': { archive } };
+  expect(codes()).toContain('ArchiveStarting');
   db.state = {
     ...db.state,
     replicaSets: db.state.replicaSets.map((set) => ({ ...set, handedOverAt: db.now })),
   };
   expect(codes()).toEqual([]);
   db.now += 20_000;
-  expect(codes()).toEqual(['ArchiveStarting']);
+  expect(codes()).toContain('ArchiveStarting');
 });

@@ -368,7 +368,7 @@ function smallClone(maxVolumeBytes: number): Fixture {
 test('a new database waits until its volumes have grown for the snapshot', () => {
   const f = smallClone(100 * GIB);
   expect(neededVolumeBytes(f.scene(), f.scene().all[0]!)).toBe(18 * GIB);
-  expect(f.status).toMatchObject({ state: 'Pending', message: expect.stringContaining('must grow to 18') });
+  expect(f.status).toMatchObject({ state: 'Waiting', message: expect.stringContaining('must grow to 18') });
   f.facts(ALL, disk(50 * GIB));
   expect(f.next()).toContain('prepareData 0');
 });
