@@ -1,4 +1,4 @@
-/** Reads the agent's memory through the debugger that Node opens on SIGUSR1. */
+/** Reads a daemon's memory through the debugger that Node opens on SIGUSR1. */
 import { WebSocket } from 'ws';
 import type { Stack } from '../test/support/stack.ts';
 import { sleep } from './lib.ts';
@@ -8,8 +8,7 @@ export interface Debugger {
   close(): void;
 }
 
-export async function openDebugger(stack: Stack): Promise<Debugger> {
-  const child = stack.agents.get('local');
+export async function openDebugger(stack: Stack, child = stack.agents.get('local')): Promise<Debugger> {
   const address = new Promise<string>((resolve) => {
     let text = '';
     child?.stderr?.on('data', (chunk) => {

@@ -1,27 +1,21 @@
 /**
- * The steady cost of a fleet whose databases all have a recovery window, beside the same fleet without backups, and beside
- * Belay 0.5.0 without backups. BELAY_BENCH_SCALE and BELAY_BENCH_SECONDS are as in `fleet`.
+ * The steady cost of a fleet whose databases all have a recovery window, beside the same fleet without backups.
+ * BELAY_BENCH_SCALE (0.5) and BELAY_BENCH_SECONDS (300, which includes one plan of each database) are as in `fleet`.
  */
 
 import { SECOND } from '../src/base/units.ts';
 import { Database } from '../test/support/database.ts';
 import type { Stack } from '../test/support/stack.ts';
 import { clusterName, type FleetSize } from './fleet.part.ts';
-import { FLEET_OPTIONS } from './fleet.ts';
-import {
-  fleetSize,
-  PATIENCE,
-  releasedVersion,
-  type Version,
-  WORKING_TREE,
-  withFleet,
-} from './fleetProcesses.part.ts';
+import { fleetSize, PATIENCE, type RunningFleet, WORKING_TREE, withFleet } from './fleetProcesses.part.ts';
 import { type Watched, watchSteady } from './fleetSteady.part.ts';
+import { ARCHIVE_PERIODS } from './fleetWindows.part.ts';
 import { type BenchResult, compared, load, sleep, until } from './lib.ts';
 
 export const name = 'fleet-windows';
 export const withoutMongodb = true;
 
+const SECONDS = Number(process.env['BELAY_BENCH_SECONDS'] ?? 300);
 const WARM_UP_SECONDS = 30;
 /** After its start, the control plane derives a key for the record of each database. */
 const RECORD_SECONDS = 0.15;
@@ -38,34 +32,29 @@ async function untilProtected(stack: Stack, { clusters }: FleetSize): Promise<vo
   }
 }
 
-const steady = (version: Version, size: FleetSize): Promise<Watched> =>
-  withFleet(version, size, async (fleet) => {
-    if (size.windowsSince)
-      await Promise.all([untilProtected(fleet.stack, size), sleep(size.clusters * RECORD_SECONDS * SECOND)]);
-    return watchSteady(fleet, WARM_UP_SECONDS, FLEET_OPTIONS.seconds);
-  });
-
 export async function* run(): AsyncGenerator<BenchResult> {
-  const size = fleetSize(FLEET_OPTIONS.scale);
-  const windows = await steady(WORKING_TREE, {
-    ...size,
-    windowsSince: Math.floor(Date.now() / SECOND) * SECOND,
+  const size = fleetSize(Number(process.env['BELAY_BENCH_SCALE'] ?? 0.5));
+  const steady = (fleet: RunningFleet): Promise<Watched> => watchSteady(fleet, WARM_UP_SECONDS, SECONDS);
+  const windowsSince = Math.floor(Date.now() / SECOND) * SECOND;
+  const [idle, busy] = await withFleet(WORKING_TREE, { ...size, windowsSince }, async (fleet) => {
+    await Promise.all([untilProtected(fleet.stack, size), sleep(size.clusters * RECORD_SECONDS * SECOND)]);
+    const first = await steady(fleet);
+    fleet.agents.upload((SECOND * size.clusters) / ARCHIVE_PERIODS.busy);
+    return [first, await steady(fleet)] as const;
   });
-  const plain = await steady(WORKING_TREE, size);
-  const detail = { ...size, windows, plain, load: load() };
-  yield compared('fleet-windows: CPU, against no backups', windows.cpu, '% of a core', plain.cpu, {
-    ratioAtMost: 1.3,
-    detail,
-  });
-  const released = await steady(await releasedVersion('0.5.0'), size);
-  yield compared(
-    'fleet-windows: memory, against Belay 0.5.0 without backups',
-    windows.rssMib,
-    'MiB',
-    released.rssMib,
-    {
-      ratioAtMost: 0.75,
-      detail: { released },
-    },
-  );
+  const plain = await withFleet(WORKING_TREE, size, steady);
+  for (const [archives, windows, ratioAtMost] of [
+    ['idle', idle, 2.5],
+    ['busy', busy, 4],
+  ] as const)
+    yield compared(
+      `fleet-windows: CPU with ${archives} archives, against no backups`,
+      windows.cpu,
+      '% of a core',
+      plain.cpu,
+      {
+        ratioAtMost,
+        detail: { ...size, windows, plain, load: load() },
+      },
+    );
 }

@@ -58,7 +58,7 @@ export async function withFleet<T>(
     const started = await startServer(stack);
     agents = new FakeAgents(root, writeFleet(stack.dir, fleet));
     await converged(stack, size, started);
-    // An archive that advances is written to the status.
+    // The first snapshots and their records keep writing for minutes.
     if (!size.windowsSince) await untilIdle(stack);
     return await measure({ stack, agents, size });
   } finally {
@@ -184,6 +184,10 @@ export class FakeAgents {
 
   report(perSecond: number): void {
     this.#child.send({ t: 'report', perSecond } satisfies ToPlayer);
+  }
+
+  upload(perSecond: number): void {
+    this.#child.send({ t: 'upload', perSecond } satisfies ToPlayer);
   }
 
   /** When the next command of this kind arrives at a member's agent, in milliseconds since 1970. */

@@ -1,7 +1,7 @@
-/** The recovery windows of the fake fleet: a week of daily snapshots for each database, and the archive of an idle replica set. */
+/** The recovery windows of the fake fleet: a week of daily snapshots for each database, and the archive of its replica set. */
 import { DAY, MINUTE, type Millis, SECOND } from '../src/base/units.ts';
-import type { MemberItem } from '../src/channel/index.ts';
 import type { Store } from '../src/engine/store.ts';
+import { folderOf } from '../src/mongodb/effects/protection/backup/storage/storages.ts';
 import type { State } from '../src/mongodb/plan/core/types.ts';
 import { succeededStatus } from '../src/mongodb/plan/protection/backup/catalog/backups.ts';
 import { completeStatus } from '../src/mongodb/plan/protection/backup/status.ts';
@@ -13,8 +13,8 @@ import { storageLocation } from '../src/protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../src/protocol/storageCommands.ts';
 
 const DAYS = 7;
-/** An idle replica set uploads a segment this often. */
-export const ARCHIVE_PERIOD: Millis = MINUTE;
+/** How often a replica set uploads a segment. */
+export const ARCHIVE_PERIODS = { idle: MINUTE, busy: 10 * SECOND };
 export const WINDOW_FEATURES = FEATURES.filter(
   (name) => !['preflight', 'collations', 'proofs'].includes(name),
 );
@@ -27,6 +27,7 @@ export const windowOf = (database: number): object => ({
 export const STORAGE = {
   type: 'S3',
   bucket: 'fleet',
+  prefix: '',
   endpointUrl: 'http://127.0.0.1:1',
   credentialsSecretRef: { name: 'main' },
   encryption: { passwordSecretKeyRef: { name: 'main' } },
@@ -81,8 +82,9 @@ export async function fillWindow(
     hosts,
     replicaSets: [{ name: database.name, role: 'replicaSet' }],
   } as const;
+  const destination = storageLocation(folderOf(STORAGE as never, state.backupPrefix));
   for (const info of earlierSnapshots(database, since)) {
-    const status = { ...succeededStatus(info), source, storage, prefix: state.backupPrefix };
+    const status = { ...succeededStatus(info), source, storage, prefix: state.backupPrefix, destination };
     await store.create({
       kind: 'Backup',
       namespace: 'default',
@@ -98,19 +100,24 @@ export class Windows {
   readonly #since: Millis;
   readonly #databases: ReadonlyMap<string, Database>;
   readonly #taken = new Map<string, BackupInfo[]>();
+  readonly #archivedUntil = new Map<string, Millis>();
+  readonly #second: () => Millis;
 
-  constructor(since: Millis, databases: readonly Database[]) {
+  constructor(since: Millis, databases: readonly Database[], now = Date.now) {
     this.#since = since;
     this.#databases = new Map(databases.map((database) => [database.name, database]));
+    this.#second = () => Math.floor(now() / SECOND) * SECOND;
   }
 
-  get #ranges(): NonNullable<BackupFacts['archive']>['ranges'] & object {
-    return [{ start: this.#since - DAYS * DAY, end: Math.floor(Date.now() / SECOND) * SECOND }];
+  #rangesOf(database: string): NonNullable<BackupFacts['archive']>['ranges'] & object {
+    const end = this.#archivedUntil.get(database) ?? this.#since;
+    return [
+      { start: this.#since - DAYS * DAY, end, limit: { seconds: end / SECOND, increment: 2, term: 1 } },
+    ];
   }
 
   /** The member's report after a command. Without one, the archive of a primary advances. */
-  next(item: MemberItem, command?: MemberCommand): MemberItem {
-    const { facts } = item;
+  next(member: string, before: BackupFacts | undefined, command?: MemberCommand): BackupFacts {
     const idle = {
       goalVersion: 0,
       acknowledged: 0,
@@ -120,10 +127,10 @@ export class Windows {
       version: null,
       inventory: null,
     } as const;
-    let backup: BackupFacts = facts.backup ?? idle;
+    let backup: BackupFacts = before ?? idle;
     if (command?.kind === 'setBackupGoal') {
       const { version, archive } = command.goal;
-      const state = facts.serviceId.endsWith('-0') ? 'active' : 'standby';
+      const state = member.endsWith('-0') ? 'active' : 'standby';
       backup = {
         ...backup,
         goalVersion: version,
@@ -133,22 +140,19 @@ export class Windows {
     }
     if (command?.kind === 'startBackupJob' && command.job.kind === 'snapshot') {
       const { name, source } = command.job;
-      const info = snapshotOf(
-        this.#databases.get(source.name) as Database,
-        name,
-        Math.floor(Date.now() / SECOND) * SECOND,
-      );
+      const info = snapshotOf(this.#databases.get(source.name) as Database, name, this.#second());
       this.#taken.set(source.name, [...(this.#taken.get(source.name) ?? []), info]);
       backup = {
         ...backup,
         requests: [
-          { id: command.requestId, state: 'succeeded', startedAt: Date.now(), message: '', backup: info },
+          { id: command.requestId, state: 'succeeded', startedAt: this.#second(), message: '', backup: info },
         ],
       };
     }
-    if (backup.archive?.state === 'active')
-      backup = { ...backup, archive: { ...backup.archive, ranges: this.#ranges } };
-    return { ...item, facts: { ...facts, backup } };
+    if (backup.archive?.state !== 'active') return backup;
+    const database = /c\d+/.exec(member)?.[0] ?? '';
+    this.#archivedUntil.set(database, this.#second());
+    return { ...backup, archive: { ...backup.archive, ranges: this.#rangesOf(database) } };
   }
 
   answer({ kind, storage }: StorageCommand): StorageResult {
@@ -158,7 +162,14 @@ export class Windows {
     const backups = [...earlierSnapshots(database, this.#since), ...(this.#taken.get(database.name) ?? [])];
     return {
       ok: true,
-      found: [{ prefix: '', backups, ranges: [], archiveRanges: { [database.name]: this.#ranges } }],
+      found: [
+        {
+          prefix: '',
+          backups,
+          ranges: [],
+          archiveRanges: { [database.name]: this.#rangesOf(database.name) },
+        },
+      ],
     };
   }
 }

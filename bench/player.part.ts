@@ -12,6 +12,7 @@ import {
   FenceGate,
   type MemberItem,
 } from '../src/channel/index.ts';
+import type { MemberCommand } from '../src/protocol/goalConfig.ts';
 import { type MonitorQuery, SAMPLE_INTERVAL, SAMPLES_KEPT } from '../src/protocol/monitor.ts';
 import { peaksOf } from '../src/protocol/peaks.ts';
 import { systemClock } from '../src/server/core/clock.ts';
@@ -26,9 +27,9 @@ import {
   itemsOf,
   recordOf,
 } from './fleet.part.ts';
-import { ARCHIVE_PERIOD, WINDOW_FEATURES, Windows } from './fleetWindows.part.ts';
+import { ARCHIVE_PERIODS, WINDOW_FEATURES, Windows } from './fleetWindows.part.ts';
 
-export type ToPlayer = { readonly t: 'report'; readonly perSecond: number };
+export type ToPlayer = { readonly t: 'report' | 'upload'; readonly perSecond: number };
 export type FromPlayer =
   | { readonly t: 'connected'; readonly hosts: number }
   | { readonly t: 'run'; readonly serviceId: string; readonly kind: string; readonly at: number };
@@ -68,17 +69,32 @@ function main(file: string): void {
   const all = members.flatMap((own, host) => [...own.keys()].map((serviceId) => ({ serviceId, host })));
   const send = ({ serviceId, host }: Placed): void => connections[host]?.memberChanged(serviceId);
   const primaries = all.filter(({ serviceId }) => serviceId.endsWith('-0'));
-  if (windows)
-    inTurn(primaries, (1_000 * primaries.length) / ARCHIVE_PERIOD, ({ serviceId, host }) => {
-      members[host]?.set(serviceId, windows.next(members[host].get(serviceId) as MemberItem));
-      send({ serviceId, host });
-    });
-  let stop = (): void => {};
-  process.on('message', ({ perSecond }: ToPlayer) => {
-    stop();
-    stop = perSecond === 0 ? () => {} : inTurn(all, perSecond, send);
-  });
+  const upload = ({ serviceId, host }: Placed): void => {
+    if (windows && members[host]) reportBackups(windows, members[host], serviceId);
+    send({ serviceId, host });
+  };
+  const stops: Partial<Record<ToPlayer['t'], () => void>> = {};
+  const repeat = ({ t, perSecond }: ToPlayer): void => {
+    stops[t]?.();
+    if (perSecond > 0)
+      stops[t] = t === 'report' ? inTurn(all, perSecond, send) : inTurn(primaries, perSecond, upload);
+  };
+  if (windows) repeat({ t: 'upload', perSecond: (1_000 * primaries.length) / ARCHIVE_PERIODS.idle });
+  process.on('message', repeat);
   process.on('disconnect', () => process.exit());
+}
+
+function reportBackups(
+  windows: Windows,
+  members: Map<string, MemberItem>,
+  serviceId: string,
+  command?: MemberCommand,
+): void {
+  const { facts, ...item } = members.get(serviceId) as MemberItem;
+  members.set(serviceId, {
+    ...item,
+    facts: { ...facts, backup: windows.next(serviceId, facts.backup, command) },
+  });
 }
 
 function membersByHost(fleet: FleetFile): readonly Map<string, MemberItem>[] {
@@ -112,7 +128,7 @@ function connect(
       run: async (serviceId, command) => {
         tell({ t: 'run', serviceId, kind: command.kind, at: now() });
         if (windows) {
-          members.set(serviceId, windows.next(members.get(serviceId) as MemberItem, command));
+          reportBackups(windows, members, serviceId, command);
           connection.memberChanged(serviceId);
         }
         return { kind: 'done', result: {} };

@@ -74,6 +74,11 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     return [...this.#caches].filter(([, cache]) => cache.waitingForLock).map(([uid]) => uid);
   }
 
+  /** The last reconcile converged, and the next is skipped unless its cached inputs change. */
+  isIdle(uid: string): boolean {
+    return Boolean(this.#caches.get(uid)?.idle);
+  }
+
   drop(belongs: (uid: string) => boolean): void {
     for (const uid of this.#caches.keys()) if (belongs(uid)) this.#drop(uid);
   }

@@ -7,6 +7,7 @@ import type { Informer } from '../engine/informer.ts';
 import type { Store } from '../engine/store.ts';
 import type { MaintenanceService } from '../maintenance/service/index.ts';
 import type { MongoDBProvider } from '../mongodb/effects/mongodb.ts';
+import type { ArchiveEnds } from '../mongodb/effects/protection/backup/archiveEnds.ts';
 import type { LocalAccess } from '../mongodb/effects/protection/backup/storage/storages.ts';
 import type { Identity } from '../security/grants.ts';
 import type { MasterKey } from '../security/seal.ts';
@@ -38,6 +39,8 @@ export interface ApiDeps {
   /** Encrypts recovery records, which leave the store. */
   readonly masterKey: MasterKey;
   readonly informer: Pick<Informer, 'get' | 'all' | 'onChange'>;
+  /** `store` applies it to what it returns, except in a watch. `informer` does not. */
+  readonly archiveEnds: ArchiveEnds;
   readonly agents: Agents;
   readonly localAccess?: LocalAccess;
   readonly releases?: Pick<Releases, 'known' | 'failure'>;

@@ -34,6 +34,7 @@ import type { ServerDeps } from './features/pods/pods.ts';
 import type { Endpoint } from './grpc/server.ts';
 import type { ServerFactory } from './http/app.ts';
 import type { MaintenanceEndpointOptions } from './maintenanceEndpoint.ts';
+import { withArchiveEnds } from './objects/currentStore.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
 import { reconcileProjects } from './opsmanager/reconciler.ts';
 import { buildApi } from './routes.ts';
@@ -230,10 +231,19 @@ function apiDeps(
 ): Omit<ServerDeps, 'masterKey'> {
   const { store, agents, clock, tokens, engine, provider, watcher } = controlPlane;
   const members = new HostMembers(engine.informer);
-  const databaseMetrics = new DatabaseMetrics({ informer: engine.informer, agents, clock, watcher });
+  const { archiveEnds } = provider;
+  const databaseMetrics = new DatabaseMetrics({
+    informer: engine.informer,
+    archiveEnds,
+    agents,
+    clock,
+    watcher,
+  });
   const metrics = makeMetrics({ engine, agents, store, clock });
   return {
     ...controlPlane,
+    store: withArchiveEnds(store, archiveEnds),
+    archiveEnds,
     informer: engine.informer,
     zerops: options.zerops && {
       namespaces: options.zerops.namespaces ?? [],

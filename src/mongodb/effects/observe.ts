@@ -172,7 +172,8 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
     if (host === null || serviceId === null) return null;
     const report = deps.agents.host(host);
     const facts = deps.agents.member({ host, serviceId })?.facts;
-    parts.push(facts, report?.facts, report?.connected, deps.informer.get(hostKey(host)));
+    const revision = facts && deps.archiveEnds.revisionOf(object.metadata.uid, facts);
+    parts.push(revision, report?.facts, report?.connected, deps.informer.get(hostKey(host)));
   }
   const asked = deps.operationIndex.open(object);
   if (asked.some(needsPlacement) || mayReplace(deps, cluster)) return null;

@@ -31,6 +31,7 @@ import type { KnownReleases } from './core/releases.ts';
 import { watchSealed } from './core/sealedWatch.ts';
 import type { FindOwnData } from './core/work.ts';
 import { type MongoDBProvider, mongodbProvider } from './mongodb.ts';
+import { ArchiveEnds } from './protection/backup/archiveEnds.ts';
 import { BackupIndex, databaseKeyOf } from './protection/backup/catalog/objects.ts';
 import { addBackupReconcilers } from './protection/backup/setup.ts';
 import { deletionGuard } from './protection/backup/storage/deletionGuard.ts';
@@ -65,6 +66,7 @@ export interface RunningProvider {
   readonly provider: MongoDBProvider;
   readonly userIndex: UserIndex;
   readonly backupIndex: BackupIndex;
+  readonly archiveEnds: ArchiveEnds;
   readonly storages: Storages;
   /** The members on a host, as `namespace/member`. */
   membersOn(host: string): readonly string[];
@@ -101,6 +103,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   const credentials = new Credentials(secrets, options.databaseCas);
   const certificates = new SuppliedCertificates(secrets, credentials, clock, agents);
   const backupIndex = new BackupIndex(informer);
+  const archiveEnds = new ArchiveEnds({ informer, agents, backupIndex, clock });
   const deps = {
     ...options,
     fenceOf: (uid: string) => leases.fence(uid),
@@ -114,6 +117,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     patchedFleet: new PatchedFleetIndex(informer),
     preservedFiles: new PreservedFilesIndex(agents),
     backupIndex,
+    archiveEnds,
     storages: new Storages(
       store,
       userSecrets,
@@ -187,12 +191,16 @@ export function addProvider(options: ProviderOptions): RunningProvider {
       deps.preservedFiles.hostChanged(change.host);
       backups.hostChanged(change.host);
     }
-    for (const uid of clustersOf(change, places)) engine.wake('MongoDB', uid);
+    for (const uid of clustersOf(change, places)) {
+      const isAbsorbed = change.kind === 'member' && archiveEnds.absorb(uid, change);
+      if (!isAbsorbed || !executor.isIdle(uid)) engine.wake('MongoDB', uid);
+    }
   });
   return {
     provider,
     userIndex,
     backupIndex: deps.backupIndex,
+    archiveEnds,
     storages: deps.storages,
     onSecretChange: (listener) => void secretListeners.push(listener),
     membersOn: (host) => places.membersOn(host),

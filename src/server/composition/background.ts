@@ -26,11 +26,12 @@ export function startBackgroundWork(
   const { engine } = core;
   const { consoleUrl, incidentQuietPeriod: quietPeriod } = options;
   const stopping = new AbortController();
-  const metrics = new DatabaseMetrics({ ...core, watcher });
+  const { archiveEnds } = provider;
+  const metrics = new DatabaseMetrics({ ...core, watcher, archiveEnds });
   producers.defer(resolveStoredVersions(core));
   producers.defer(() => stopping.abort());
   engine.add(stateScheduler({ ...options, ...core, signal: stopping.signal }));
-  engine.add(drillReconciler(core));
+  engine.add(drillReconciler({ ...core, archiveEnds }));
   engine.add(new IncidentRecorder({ ...core, quietPeriod }));
   engine.add(
     new Notifier({ ...core, consoleUrl, quietPeriod, rows: (databases) => metrics.rows(databases) }),
@@ -41,7 +42,7 @@ export function startBackgroundWork(
   producers.defer(() => readBack.close());
   producers.defer(cleanEarlierRecords({ ...core, provider }));
   producers.defer(watchOriginals(core));
-  producers.defer(scheduleDrills(core));
+  producers.defer(scheduleDrills({ ...core, archiveEnds }));
   producers.defer(collectIndexUse(core));
   resources.defer(startHistory(core, options.metricHistory !== false));
 }

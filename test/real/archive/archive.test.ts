@@ -3,6 +3,8 @@
 import { globSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { chainsOf } from '../../../src/backup/archive/chains.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
+import type { StoredObject } from '../../../src/engine/store.ts';
 import { RANGE_ENDS } from '../../../src/model/kinds/rangeEnd.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
@@ -59,6 +61,21 @@ test('one field takes a snapshot and archives the oplog, without PBM', async () 
     'backup',
   );
   expect([ofPbm, stack.pbmAgents()]).toEqual([[], []]);
+});
+
+test('the range advances without a new version of the Backup', async () => {
+  const ends = new Map<string, Set<unknown>>();
+  let id = 0;
+  await stack.until(async () => {
+    await insert(db, 'shop.beats', [id++]);
+    const { metadata, status } = await stack.server.api.get<StoredObject<'Backup'>>(
+      objectPath('backups', 'default', base),
+    );
+    const seen = (ends.get(metadata.resourceVersion) ?? new Set()).add(status?.restorableUntil);
+    ends.set(metadata.resourceVersion, seen);
+    return seen.size > 3;
+  }, 'three heartbeats in a row');
+  expect(await db.withClient((client) => client.db('shop').dropCollection('beats'))).toBe(true);
 });
 
 test('a restore first archives the last writes, which can then be restored', async () => {

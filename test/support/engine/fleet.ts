@@ -59,6 +59,7 @@ export class FakeFleet implements Agents {
   readonly #clock: ManualClock;
   readonly #hosts = new Map<string, { machine: Machine; facts: HostReport['facts']; connected: boolean }>();
   readonly #reported = new Map<string, MemberItem | null>();
+  readonly #added = new Map<string, Partial<MemberFacts>>();
   readonly #unsent: (() => AgentChange)[] = [];
   readonly #listeners = new Set<(change: AgentChange) => void>();
   #busy: Promise<unknown> = Promise.resolve();
@@ -120,6 +121,12 @@ export class FakeFleet implements Agents {
     if (entry === undefined) throw new Error(`no host ${host}`);
     entry.connected = connected;
     this.#emit({ kind: 'host', host });
+  }
+
+  /** Reports facts that the simulated agent does not have. */
+  addFacts({ host, serviceId }: MemberRef, facts: Partial<MemberFacts>): void {
+    this.#added.set(serviceId, { ...this.#added.get(serviceId), ...facts });
+    this.#emit(this.#report(this.#hosts.get(host)?.machine as Machine, serviceId));
   }
 
   /** Starts a member's process, or stops it and keeps it down. */
@@ -250,7 +257,10 @@ export class FakeFleet implements Agents {
   #report({ name: host, agent }: Machine, serviceId: string): AgentChange {
     const item = agent?.item(serviceId) ?? null;
     const clusterUid = (item ?? this.#reported.get(serviceId))?.clusterUid ?? null;
-    this.#reported.set(serviceId, item);
+    this.#reported.set(
+      serviceId,
+      item && { ...item, facts: { ...item.facts, ...this.#added.get(serviceId) } },
+    );
     return { kind: 'member', host, serviceId, clusterUid };
   }
 

@@ -12,6 +12,7 @@ import { openAuditLog } from '../../../src/server/auth/auditLog.ts';
 import { HostMembers } from '../../../src/server/core/hostMembers.ts';
 import { DatabaseMetrics } from '../../../src/server/features/metrics/databases.ts';
 import { Pods, type ServerDeps } from '../../../src/server/features/pods/pods.ts';
+import { withArchiveEnds } from '../../../src/server/objects/currentStore.ts';
 import { buildApi } from '../../../src/server/routes.ts';
 import { makeRig, type Rig, type Running } from '../effects/rig.ts';
 
@@ -92,7 +93,8 @@ export async function makeApi(
   });
   const base: ServerDeps = {
     pods,
-    store: rig.store,
+    store: withArchiveEnds(rig.store, control.provider.archiveEnds),
+    archiveEnds: control.provider.archiveEnds,
     informer: objects,
     secrets: control.secrets,
     releases: rig.releases,
@@ -122,9 +124,12 @@ export async function makeApi(
     membersOn: (host) => members.on(host),
     metrics: async () => 'belay_hosts 3\n',
     databaseMetrics: (namespaces) =>
-      new DatabaseMetrics({ informer: control.engine.informer, agents: rig.fleet, clock: rig.clock }).scrape(
-        namespaces,
-      ),
+      new DatabaseMetrics({
+        ...base,
+        informer: control.engine.informer,
+        agents: rig.fleet,
+        clock: rig.clock,
+      }).scrape(namespaces),
     readiness: async () => ({ store: 'ok', agents: 'ok', rolledBack: false, leases: 16, controlPlanes: 1 }),
     version: '1.2.3',
   };

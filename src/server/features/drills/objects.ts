@@ -8,7 +8,7 @@ import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalo
 import { DRILLS_ANNOTATION, drillSummary } from '../../../mongodb/plan/protection/drill/summary.ts';
 import type { ApiDeps } from '../../deps.ts';
 
-export interface DrillDeps extends Pick<ApiDeps, 'store' | 'agents' | 'clock' | 'secrets'> {
+export interface DrillDeps extends Pick<ApiDeps, 'store' | 'agents' | 'clock' | 'secrets' | 'archiveEnds'> {
   readonly engine: Engine;
 }
 

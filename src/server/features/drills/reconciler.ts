@@ -93,7 +93,7 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
     restore: (scratch && objectsOf(deps, 'Restore', scratch.metadata)[0]?.status) ?? {},
     backups: objectsOf(deps, 'Backup', key).map((backup) => ({
       name: backup.metadata.name,
-      status: backup.status ?? {},
+      status: deps.archiveEnds.current(backup).status ?? {},
       type: backup.spec.type,
     })),
     earlier: drills.map((other) => other.status ?? {}).filter(hasEnded),

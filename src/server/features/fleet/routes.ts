@@ -1,4 +1,5 @@
-import { FLEET, FLEET_FILTER, RELATED_KINDS } from '../../../api/fleet.ts';
+import { FLEET, FLEET_FILTER, type FleetRow, RELATED_KINDS } from '../../../api/fleet.ts';
+import { protectionOf } from '../../../model/display/protection.ts';
 import { SHIPPED_CATALOG } from '../../../model/mongodb/advisories.ts';
 import { namespacesWith } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -19,11 +20,13 @@ export function fleetRoutes(deps: ApiDeps): readonly Endpoint[] {
   };
   const metrics = new DatabaseMetrics(deps);
   return implement(FLEET, {
-    listFleet: (call) =>
-      fleet().page(
+    listFleet: (call) => {
+      const page = fleet().page(
         { ...parseQuery(FLEET_FILTER, call.request.query), limit: call.query('limit') },
         namespacesWith(call.identity, 'viewer'),
-      ),
+      );
+      return { ...page, items: page.items.map((row) => withCurrentEnd(deps, row)) };
+    },
     // A request of its own, so that an agent that does not answer does not hold up the list.
     listFleetUsage: async (call) => {
       const visible = namespacesWith(call.identity, 'viewer');
@@ -52,7 +55,17 @@ export function fleetRoutes(deps: ApiDeps): readonly Endpoint[] {
       const objects = (kind === undefined ? RELATED_KINDS : [kind])
         .flatMap((each) => fleet().related(each, call.param('ns'), call.param('name')))
         .filter(({ metadata }) => visible?.includes(metadata.namespace) !== false);
-      return { items: objects.slice(0, call.query('limit')).map(presentObject), total: objects.length };
+      return {
+        items: objects.slice(0, call.query('limit')).map(deps.archiveEnds.current).map(presentObject),
+        total: objects.length,
+      };
     },
   });
+}
+
+function withCurrentEnd({ informer, archiveEnds }: ApiDeps, row: FleetRow): FleetRow {
+  const database = archiveEnds.current(informer.get({ ...row, kind: 'MongoDB' }));
+  return database?.status && archiveEnds.isExtended(database)
+    ? { ...row, protection: protectionOf(database.status) }
+    : row;
 }

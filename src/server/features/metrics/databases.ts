@@ -10,6 +10,7 @@ import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { problemInfo } from '../../../model/kinds/problemTable.ts';
 import { selftestOf } from '../../../model/kinds/selftest.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
+import type { ArchiveEnds } from '../../../mongodb/effects/protection/backup/archiveEnds.ts';
 import { millisOf } from '../../../mongodb/plan/protection/backup/desired.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
@@ -48,6 +49,7 @@ interface Deps {
   readonly informer: Pick<Informer, 'all'>;
   readonly agents: Pick<Agents, 'host' | 'member' | 'monitor'>;
   readonly clock: Clock;
+  readonly archiveEnds?: Pick<ArchiveEnds, 'current'>;
   readonly watcher?: Pick<Watcher, 'metrics'>;
 }
 
@@ -134,7 +136,8 @@ export class DatabaseMetrics {
     });
     const window = object.spec.backup?.recoveryWindow;
     const recoveryWindow = window === undefined ? undefined : millisOf(window);
-    return { labels: database, status: object.status ?? {}, members, recoveryWindow };
+    const { status } = this.#deps.archiveEnds?.current(object) ?? object;
+    return { labels: database, status: status ?? {}, members, recoveryWindow };
   }
 
   async #watched(

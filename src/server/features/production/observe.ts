@@ -175,7 +175,7 @@ export async function observeInstallation(deps: ApiDeps): Promise<Installation> 
   const { store, informer, clock } = deps;
   const databases: Database[] = [];
   for await (const batch of batches(informer.all('MongoDB')))
-    databases.push(...batch.filter(isInService).map(observeDatabase));
+    databases.push(...batch.filter(isInService).map(deps.archiveEnds.current).map(observeDatabase));
   const members = Map.groupBy(
     databases.flatMap(({ placed }) => placed),
     ({ host }) => host,

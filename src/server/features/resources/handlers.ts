@@ -67,7 +67,7 @@ export async function list(deps: ApiDeps, call: KindCall<'list'>, info: KindInfo
       ...selection,
       name,
       since: sinceOf(call),
-      present: (object) => view(deps, object),
+      present: (object) => view(deps, deps.archiveEnds.current(object)),
       ...(kind === 'Host' ? { liveUpdates: (look) => hostUpdates(deps, look) } : {}),
     });
     return call.reply;
@@ -121,8 +121,9 @@ export async function read(deps: ApiDeps, call: Call, info: KindInfo): Promise<A
   const object = await getObject(deps, keyOfCall(call, info));
   const tag = object.metadata.resourceVersion;
   call.reply.header('etag', `"${tag}"`);
-  // A Host's live status is not covered by its resourceVersion.
-  if (info.kind !== 'Host' && etag(call.header('if-none-match')) === tag) return void call.reply.status(304);
+  // A live status is not covered by the resourceVersion.
+  const isLive = info.kind === 'Host' || deps.archiveEnds.isExtended(object);
+  if (!isLive && etag(call.header('if-none-match')) === tag) return void call.reply.status(304);
   return view(deps, object);
 }
 

@@ -14,7 +14,7 @@ import type { EventFilter, ObjectEvent, StoredEvent, StoredObject } from '../../
 import { parseSelector } from '../../../store/selector.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { problemDocument } from '../../http/problem.ts';
-import { presentEvent } from '../../objects/present.ts';
+import { presentEvent, presentObject } from '../../objects/present.ts';
 
 /** Keeps proxies from closing an idle stream. */
 const KEEP_ALIVE_MILLIS = 20 * SECOND;
@@ -71,11 +71,30 @@ export async function streamWatch(deps: ApiDeps, reply: FastifyReply, query: Wat
     if (vanished && query.since === undefined && !seen.has(event.object)) return undefined;
     return stream.send(seen.changed(change, query.present(event.object)));
   };
-  const unsubscribe = query.liveUpdates?.((name) => void look(deps, query, seen, stream, name));
+  // The version up to which the client has all changes. An update without a new version must not move it.
+  let cursor = query.since ?? '0';
+  const sendAdvance = (stored: StoredObject): void => {
+    const { namespace, resourceVersion } = stored.metadata;
+    const isSelected =
+      (query.namespace ?? namespace) === namespace && chosen({ type: 'ADDED', object: stored }) !== null;
+    const isKnown = Number(resourceVersion) <= Number(cursor) && !seen.hasNewer(stored);
+    // A slow client skips heartbeats.
+    if (!isSelected || !isKnown || reply.raw.writableNeedDrain) return;
+    const object = deps.archiveEnds.current(stored);
+    if (object !== stored) void stream.send({ type: 'MODIFIED', id: cursor, data: presentObject(object) });
+  };
+  const unsubscribe =
+    query.kind === 'MongoDB' || query.kind === 'Backup'
+      ? deps.archiveEnds.onAdvance(query.kind, sendAdvance)
+      : query.liveUpdates?.((name) => void look(deps, query, seen, stream, name));
   await stream.run(async () => {
     for (const event of start.events) await send(event);
     if (query.since === undefined) await stream.send(bookmark(start.since));
-    for (let next = await first; next.done !== true; next = await changes.next()) await send(next.value);
+    cursor = start.since;
+    for (let next = await first; next.done !== true; next = await changes.next()) {
+      cursor = next.value.object.metadata.resourceVersion;
+      await send(next.value);
+    }
   });
   unsubscribe?.();
 }
@@ -102,7 +121,7 @@ class Seen {
   readonly #sent = new Map<string, string>();
   readonly #withContent: boolean;
 
-  /** Can keep names only, to bound memory per watcher. */
+  /** Can keep versions only, to bound memory per watcher. */
   constructor(withContent: boolean) {
     this.#withContent = withContent;
   }
@@ -111,9 +130,17 @@ class Seen {
     return this.#sent.has(keyText(object));
   }
 
+  hasNewer(object: StoredObject): boolean {
+    return Number(this.#sent.get(keyText(object))) > Number(object.metadata.resourceVersion);
+  }
+
   changed({ type, object }: ObjectEvent, data: ApiObject): Message {
     if (type === 'DELETED') this.#sent.delete(keyText(object));
-    else this.#sent.set(keyText(object), this.#withContent ? significantStatus(data) : '');
+    else
+      this.#sent.set(
+        keyText(object),
+        this.#withContent ? significantStatus(data) : object.metadata.resourceVersion,
+      );
     return { type, id: object.metadata.resourceVersion, data };
   }
 

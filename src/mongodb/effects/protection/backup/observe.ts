@@ -13,6 +13,7 @@ import { lacks } from '../../../../protocol/features.ts';
 import { storageLocation, usesRclone } from '../../../../protocol/storage.ts';
 import { awaitsClone } from '../../../plan/core/activity/restore.ts';
 import type { Desired, State } from '../../../plan/core/types.ts';
+import { steadyLimit } from '../../../plan/protection/backup/archive/archive.ts';
 import { timeOf } from '../../../plan/protection/backup/catalog/restorePoints.ts';
 import { destinationNames } from '../../../plan/protection/backup/destinations.ts';
 import { SAME_LOCATION } from '../../../plan/protection/backup/mounts.ts';
@@ -26,6 +27,7 @@ import { replicaSetKey } from '../../../plan/spec/nameClash.ts';
 import { sourceBackupKey } from '../../core/collation.ts';
 import { CANCEL_ANNOTATION, VALIDATED_ANNOTATION } from '../../core/names.ts';
 import type { ReconnectGrace } from '../../core/reconnectGrace.ts';
+import type { ArchiveEnds } from './archiveEnds.ts';
 import {
   type BackupIndex,
   type BackupObject,
@@ -46,6 +48,7 @@ export interface BackupDeps {
   readonly agents: Agents;
   readonly informer: Informer;
   readonly backupIndex: BackupIndex;
+  readonly archiveEnds: ArchiveEnds;
   readonly storages: Storages;
   readonly gate?: TaskView;
 }
@@ -81,7 +84,7 @@ const fingerprintOf = perObject(({ metadata, status }: BackupObject): string => 
 
 /** The objects behind `observeBackups` for a database that only keeps its recovery window. Null if it does more. */
 export function cachedBackupInputs(
-  { informer, backupIndex, storages }: BackupDeps,
+  { informer, backupIndex, archiveEnds, storages }: BackupDeps,
   { object, desired, state }: Cluster,
 ): readonly unknown[] | null {
   const { restore, retired = [], backup } = state;
@@ -98,6 +101,7 @@ export function cachedBackupInputs(
   const { namespace } = desired;
   const used = [...names].flatMap((name) => informer.get({ kind: 'BackupStorage', namespace, name }) ?? []);
   return [
+    archiveEnds.updateSteady(object, steadyLimit({ desired })),
     storages.secretChanges,
     ...restores,
     ...backups.map(fingerprintOf),
@@ -118,7 +122,7 @@ export async function observeBackups(
   const backups = backupIndex
     .backupsNaming(desired)
     .filter((backup) => isBackupOf(backup, object) && backup.status?.state !== 'Deleting')
-    .map((backup) => requestOf(backup, backupIndex));
+    .map((backup) => requestOf(backup, deps));
   const names = new Set([
     ...storageNamesOf(object),
     ...[state.restore?.active?.safetyStorage].filter((name) => name !== undefined),
@@ -144,6 +148,7 @@ export async function observeBackups(
     backup: {
       backups,
       storages,
+      isSteady: deps.archiveEnds.isSteady(object.metadata.uid),
       removedMembers: removedMembersOf(agents, state),
       replacedAt: replacedAt(informer, restoreObjects, state),
       ...(awaitsClone(state) && (await sourceRevisionOf(deps, { desired, state }))),
@@ -256,19 +261,21 @@ function sourceStorageOf(informer: Informer, reader: Reader): StorageObject | nu
   return backup && informer.get(storageKeyOf(backup));
 }
 
-function requestOf(backup: BackupObject, index: BackupIndex): BackupRequest {
+function requestOf(backup: BackupObject, { backupIndex, archiveEnds }: BackupDeps): BackupRequest {
+  const { status } = archiveEnds.current(backup);
   const { uid, name, creationTimestamp, deletionTimestamp, annotations } = backup.metadata;
   return {
     uid,
     name,
     createdAt: Date.parse(creationTimestamp),
     spec: backup.spec,
-    status: backup.status ?? {},
+    status: status ?? {},
+    ...(status !== backup.status && { stored: backup.status ?? {} }),
     cancelRequested: annotations[CANCEL_ANNOTATION] !== undefined,
     deleting: deletionTimestamp !== null,
     ...failuresOf(backup),
     ...(annotations[VALIDATED_ANNOTATION] !== undefined && { validated: true }),
-    neededBy: index.neededBy(backup),
+    neededBy: backupIndex.neededBy(backup),
   };
 }
 

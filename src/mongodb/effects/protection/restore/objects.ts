@@ -3,7 +3,7 @@
 import { pointOf } from '../../../../base/oplogPosition.ts';
 import { definedFields } from '../../../../base/records.ts';
 import { SECOND } from '../../../../base/units.ts';
-import { keyOf } from '../../../../engine/informer.ts';
+import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import type { Report } from '../../../../engine/provider.ts';
 import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
 import type { DataSource } from '../../../../model/index.ts';
@@ -124,11 +124,11 @@ const openRestores = (
 
 /** The named backup, and for each other storage a snapshot whose oplog leads to the same data. */
 function choicesOf(
-  { informer, backupIndex }: Pick<BackupDeps, 'informer' | 'backupIndex'>,
+  informer: Informer,
   { metadata, spec }: StoredObject<'Restore'>,
   named: BackupObject,
+  all: readonly BackupObject[],
 ): readonly SourceChoice[] {
-  const all = backupIndex.backupsNaming(databaseKeyOf(named));
   const choiceOf = (backup: BackupObject, target: Spec): SourceChoice => {
     const storage = informer.get(storageKeyOf(backup));
     const { source, time, increment, sourceStorage } = restoreRequest(metadata, target, backup, storage, all);
@@ -152,19 +152,18 @@ function choicesOf(
 }
 
 export function observeRestores(
-  deps: Pick<BackupDeps, 'informer' | 'backupIndex'>,
+  { informer, backupIndex, archiveEnds }: BackupDeps,
   cluster: StoredObject,
   state: State,
   objects: readonly StoredObject<'Restore'>[],
 ): Pick<Observed, 'restores' | 'restoreUids' | 'collectionRestores'> {
   if (objects.length === 0) return {};
-  const { informer, backupIndex } = deps;
   const restores: RestoreRequest[] = [];
   const collectionRestores: CollectionRequest[] = [];
   for (const object of openRestores(cluster, objects)) {
     const { metadata, spec } = object;
-    const backup = informer.get(backupKeyOf(metadata.namespace, spec));
-    const others = backup ? backupIndex.backupsNaming(databaseKeyOf(backup)) : [];
+    const backup = archiveEnds.current(informer.get(backupKeyOf(metadata.namespace, spec)));
+    const others = backup ? backupIndex.backupsNaming(databaseKeyOf(backup)).map(archiveEnds.current) : [];
     const named = restoreRequest(
       metadata,
       spec,
@@ -172,9 +171,9 @@ export function observeRestores(
       backup && informer.get(storageKeyOf(backup)),
       others,
     );
-    const choices = backup && spec.fallback !== false ? choicesOf(deps, object, backup) : [];
+    const choices = backup && spec.fallback !== false ? choicesOf(informer, object, backup, others) : [];
     const request = { ...named, ...(choices.length > 1 && { choices }) };
-    const next = backup && nextBase(informer, backup, request.time ?? undefined);
+    const next = backup && nextBase(others, backup, request.time ?? undefined);
     const collections = collectionRequest(state, request, spec);
     if (collections === null) restores.push({ ...request, ...(next && { nextBase: next }) });
     else collectionRestores.push(collections);

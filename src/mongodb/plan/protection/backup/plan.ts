@@ -23,8 +23,8 @@ import {
   unfinishedBackups,
 } from './catalog/backups.ts';
 import { searchSteps } from './catalog/missingData.ts';
-import { expiredBackups } from './catalog/retention.ts';
-import { creationSteps } from './catalog/schedules.ts';
+import { expiredBackups, expiryOf } from './catalog/retention.ts';
+import { creationSteps, nextRenewal } from './catalog/schedules.ts';
 import { storageSearchSteps } from './catalog/uncatalogued.ts';
 import { destinationNames, destinationsOf } from './destinations.ts';
 import { fileLayoutOf } from './fileLayout.ts';
@@ -58,7 +58,7 @@ export function planBackups(input: QueueInput, others: Plan): Plan {
   const pending = job !== null || state.retries.length > 0 || unfinishedBackups(input).length > 0;
   const times = [
     plan.retryAt ?? 0,
-    pending ? soon(input) : nextCheck(input),
+    ...(pending ? [soon(input)] : nextChecks(input)),
     ...schedules.map(({ next }) => next),
   ];
   const timed = {
@@ -71,12 +71,24 @@ export function planBackups(input: QueueInput, others: Plan): Plan {
   return { ...timed, act: { ...act, steps: [...act.steps, ...steps] }, converged: false };
 }
 
-/** An archive that advances causes a reconcile with each report, so only its becoming late needs a timer. */
-function nextCheck(input: PlannerInput): Millis {
-  const routine = input.now + timingOf(input.desired).convergedInterval;
-  const isSteady =
-    isContinuous(input) && destinationsOf(input).every((each) => archiveObstacle(each) === null);
-  return isSteady ? Math.max(routine, Math.min(...destinationsOf(input).map(lateAt))) : routine;
+/** While only heartbeats arrive, retention is checked this many times in each recovery window. */
+const CHECKS_PER_WINDOW = 100;
+
+/** When the passing of time can next change the plan. */
+function nextChecks(input: PlannerInput): readonly Millis[] {
+  const { now, desired, observed } = input;
+  const destinations = destinationsOf(input);
+  const routine = now + timingOf(desired).convergedInterval;
+  if (!isContinuous(input) || destinations.some((each) => archiveObstacle(each) !== null)) return [routine];
+  if (!observed.backup?.isSteady)
+    return destinations.map(lateAt).map((time) => (time > now ? time : routine));
+  return [
+    ...backupsOf(input).map(expiryOf),
+    ...destinations.flatMap((each) => {
+      const { window = 0, interval = 0 } = each.desired.backup?.continuous ?? {};
+      return [nextRenewal(each), now + Math.max(interval, window / CHECKS_PER_WINDOW)];
+    }),
+  ];
 }
 
 /** The plan as the database's status shows it. */

@@ -1,7 +1,7 @@
 /** The status of each Backup, and the backup part of the database's status. */
 
 import { equalValues } from '../../../../base/equal.ts';
-import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { formatDuration, HOUR, type Millis, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
 import type { ProofSummary } from '../../../../model/kinds/proof.ts';
 import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
@@ -27,7 +27,14 @@ import { backupEncryptionWarnings } from './catalog/problems.ts';
 import { proofWarnings, unrestorable } from './catalog/proofs.ts';
 import { lostRanges, positionSummary, rangeEndOf, restorableRanges } from './catalog/ranges.ts';
 import { readBackSummaries } from './catalog/readBackStatus.ts';
-import { compareEnds, endPointOf, timeOf, timeText, withRange } from './catalog/restorePoints.ts';
+import {
+  compareEnds,
+  endPointOf,
+  rangeFieldsOf,
+  timeOf,
+  timeText,
+  withRange,
+} from './catalog/restorePoints.ts';
 import { suspectWarnings } from './catalog/suspects.ts';
 import { copiesOf, type Destination, destinationsOf, withoutGivenUp } from './destinations.ts';
 import { reportOf, startedStatus } from './jobs.ts';
@@ -93,11 +100,12 @@ function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Parti
   const status = withRange(backup.status, rangeEndOf(input, backup));
   // A member archives its last writes while it stops, and may be removed before it reports them.
   if (input.desired.deleting !== null && hasArchive(backup)) return { ...status, lastWritesPending: true };
-  return isMinorAdvance(input, backup, status) ? backup.status : status;
+  const stored = backup.stored ? withRange(backup.status, rangeFieldsOf(backup.stored)) : backup.status;
+  return isMinorAdvance(input, { ...backup, status: stored }, status) ? stored : status;
 }
 
-/** The archive advances every few seconds. A snapshot that has long had a successor shows that only this often. */
-export const OLDER_RANGE_DELAY: Millis = 10 * MINUTE;
+/** The archive advances every few seconds. For a snapshot that has long had a successor, that is stored only this often. */
+export const OLDER_RANGE_DELAY: Millis = HOUR;
 
 function isMinorAdvance(input: PlannerInput, backup: BackupRequest, next: Partial<BackupStatus>): boolean {
   if (!hasArchive(backup) || (next.rangeEndReason ?? backup.status.rangeEndReason) !== undefined)

@@ -88,6 +88,8 @@ export interface BackupRequest {
   readonly createdAt: Millis;
   readonly spec: Backup['spec'];
   readonly status: Partial<BackupStatus>;
+  /** The status in the store, if heartbeats have extended its range since. */
+  readonly stored?: Partial<BackupStatus>;
   readonly cancelRequested: boolean;
   readonly deleting: boolean;
   /** Why the last drill could not restore it. */
@@ -156,6 +158,8 @@ export interface ObservedBackups {
   readonly replacedAt?: Millis;
   /** While a clone awaits its data: changes with the storage of its source, with that storage's Secrets, and with its checks' results. */
   readonly sourceRevision?: string;
+  /** Heartbeats cause no plan, and their absence does. */
+  readonly isSteady?: boolean;
   /** The CAs of all storages that the database reads or writes. */
   readonly caPem: string;
   /** As in `BackupGoal`. */

@@ -1,7 +1,7 @@
 /** Marks the backups whose contents or saved oplog made a restore fail. */
 import { pointOf } from '../../../../../base/oplogPosition.ts';
 import type { Millis } from '../../../../../base/units.ts';
-import { type Informer, keyOf } from '../../../../../engine/informer.ts';
+import { keyOf } from '../../../../../engine/informer.ts';
 import type { ObjectKey, Store } from '../../../../../engine/store.ts';
 import type { RestoreCause } from '../../../../../model/kinds/restoreCause.ts';
 import {
@@ -156,12 +156,12 @@ export async function settleMarks(
 
 /** The newest other backup of the same database that has no problem and reaches `time`. */
 export function nextBase(
-  informer: Informer,
+  backups: readonly BackupObject[],
   backup: BackupObject,
   time: number | undefined,
 ): string | undefined {
   const source = backup.status?.source;
-  const others = [...informer.all('Backup')].flatMap(({ metadata: { name, namespace }, status }) =>
+  const others = backups.flatMap(({ metadata: { name, namespace }, status }) =>
     namespace === backup.metadata.namespace && name !== backup.metadata.name && status && !status.problem
       ? { name, status }
       : [],

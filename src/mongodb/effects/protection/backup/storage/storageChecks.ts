@@ -376,7 +376,7 @@ export class StorageChecks implements Reconciler {
       ...(cause && { failure: `the check of their repository failed: ${cause}` }),
       checked: expected.map(uidOf),
       bytes: stored === undefined ? 0 : stored.bytes,
-      ...compareWithListing(expected, stored, { awaited, isArchiving }),
+      ...compareWithListing(expected.map(this.#deps.archiveEnds.current), stored, { awaited, isArchiving }),
       unreported: unreportedBackups(candidates, neighbours, stored?.backups ?? []),
     };
   }

@@ -26,8 +26,11 @@ const LAG_MARGIN: Millis = MINUTE;
 export const LAST_UPLOAD_LIMIT: Millis = 40 * SECOND;
 
 /** The age at which the end of an archive counts as late. */
-export const lagLimit = ({ desired }: PlannerInput): Millis =>
+export const lagLimit = ({ desired }: Pick<PlannerInput, 'desired'>): Millis =>
   IDLE_INTERVALS * (desired.backup?.continuous?.interval ?? 0) + LAG_MARGIN;
+
+/** The age up to which heartbeats count as steady. The planner then has time to set its timer for `lagLimit`. */
+export const steadyLimit = (input: Pick<PlannerInput, 'desired'>): Millis => lagLimit(input) - LAG_MARGIN / 2;
 
 export const mainLocation = ({ observed, desired }: PlannerInput): string | undefined =>
   observed.backup?.storages.get(desired.backup?.storage ?? '')?.location;

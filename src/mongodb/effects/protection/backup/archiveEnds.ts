@@ -1,0 +1,163 @@
+/**
+ * The current ends of the open ranges. Every control plane keeps them in memory from the agents' reports, and adds them to the
+ * objects that it reads. The store gets them with the next plan, so a stored end is only ever too early.
+ */
+import type { Clock } from '../../../../base/clock.ts';
+import { equalValues } from '../../../../base/equal.ts';
+import type { Millis } from '../../../../base/units.ts';
+import type { Agents, MemberRef } from '../../../../channel/agents.ts';
+import type { Informer } from '../../../../engine/informer.ts';
+import { isKind, type StoredObject } from '../../../../engine/store.ts';
+import { destinationStorages } from '../../../../model/kinds/recoveryWindow.ts';
+import { archivesIn } from '../../../../protocol/archive.ts';
+import type { MemberFacts } from '../../../../protocol/facts.ts';
+import {
+  extendSummary,
+  isHeartbeat,
+  isRoutine,
+  reportedOpenEnd,
+  type SetRanges,
+} from '../../../plan/protection/backup/archive/heartbeat.ts';
+import { hasFailedProof } from '../../../plan/protection/backup/catalog/proofs.ts';
+import { compareEnds, timeOf } from '../../../plan/protection/backup/catalog/restorePoints.ts';
+import type { BackupStatus } from '../../../plan/protection/backup/types.ts';
+import type { BackupIndex, BackupObject } from './catalog/objects.ts';
+
+type Database = StoredObject<'MongoDB'>;
+type Status = Partial<BackupStatus>;
+
+interface Deps {
+  readonly informer: Pick<Informer, 'byUid' | 'onChange'>;
+  readonly agents: Pick<Agents, 'host' | 'member'>;
+  readonly backupIndex: BackupIndex;
+  readonly clock: Clock;
+}
+
+interface Entry {
+  /** By location. They outlast the member that reported them, so that the plan after its loss still stores them. */
+  readonly ranges: Map<string, SetRanges>;
+  /** By service id. A heartbeat keeps the revision. */
+  readonly reports: Map<string, { readonly facts: MemberFacts; readonly revision: object }>;
+  isSteady: boolean;
+}
+
+export class ArchiveEnds {
+  readonly #deps: Deps;
+  /** By the uid of the MongoDB. */
+  readonly #entries = new Map<string, Entry>();
+  readonly #extended = new WeakSet<StoredObject>();
+  readonly #listeners = new Set<(database: Database) => void>();
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    deps.informer.onChange(({ before, after }) => {
+      if (before !== null && after === null) this.#entries.delete(before.metadata.uid);
+    });
+  }
+
+  /** Records a member's new report. True if it is a heartbeat of a steady database, and so needs no plan. */
+  absorb(uid: string, { host, serviceId }: MemberRef): boolean {
+    const { informer, agents, clock } = this.#deps;
+    const facts = agents.host(host)?.connected ? agents.member({ host, serviceId })?.facts : undefined;
+    const archives = archivesIn(facts?.backup);
+    const database = archives.length > 0 ? informer.byUid(uid, 'MongoDB') : null;
+    const set = database?.status?.members?.find(
+      (member) => member.hostName === host && member.serviceId === serviceId,
+    )?.replicaSet;
+    if (!facts || !database || !set) {
+      this.#entries.get(uid)?.reports.delete(serviceId);
+      return false;
+    }
+    const entry: Entry = this.#entries.get(uid) ?? { ranges: new Map(), reports: new Map(), isSteady: false };
+    this.#entries.set(uid, entry);
+    const active = archives.filter(({ state }) => state === 'active');
+    for (const { location, ranges = [] } of active)
+      if (ranges.slice(-1).every((last) => isRoutine(last, clock.now())))
+        entry.ranges.set(location, { ...entry.ranges.get(location), [set]: ranges });
+    const last = entry.reports.get(serviceId);
+    const isSame = last !== undefined && isHeartbeat(last.facts, facts, clock.now());
+    entry.reports.set(serviceId, { facts, revision: isSame ? last.revision : {} });
+    if (isSame && active.length > 0) for (const listener of this.#listeners) listener(database);
+    return isSame && entry.isSteady;
+  }
+
+  /** A database is steady while its backups are ready, and heartbeats younger than `maxAge` extend the range on each destination. */
+  updateSteady(database: Database, maxAge: Millis): boolean {
+    const entry = this.#entries.get(database.metadata.uid);
+    if (entry === undefined) return false;
+    const { backup, conditions = [] } = database.status ?? {};
+    const oldest = this.#deps.clock.now() - maxAge;
+    entry.isSteady =
+      conditions.some(({ type, status }) => type === 'BackupReady' && status === 'True') &&
+      (backup?.clockSkew ?? backup?.archive?.previousStorage) === undefined &&
+      this.#newestSnapshots(database, entry).every((snapshot) => timeOf(snapshot?.restorableUntil) > oldest);
+    return entry.isSteady;
+  }
+
+  isSteady(uid: string): boolean {
+    return this.#entries.get(uid)?.isSteady === true;
+  }
+
+  /** Changes with each report of a member that needs a plan. */
+  revisionOf(uid: string, facts: MemberFacts): object {
+    const report = this.#entries.get(uid)?.reports.get(facts.serviceId);
+    return this.isSteady(uid) && report?.facts === facts ? report.revision : facts;
+  }
+
+  /** A MongoDB or a Backup with the current ends in its status, and any other object as it is. */
+  readonly current = <T extends StoredObject | null>(object: T): T => {
+    const stored: StoredObject | null = object;
+    const status = isKind(stored, 'Backup')
+      ? this.#backupStatus(stored)
+      : isKind(stored, 'MongoDB') && this.#databaseStatus(stored);
+    if (object === null || !status) return object;
+    const extended = { ...object, status };
+    this.#extended.add(extended);
+    return extended;
+  };
+
+  /** Its status is newer than its resourceVersion. */
+  isExtended(object: StoredObject): boolean {
+    return this.#extended.has(object);
+  }
+
+  /** Notifies of each stored object of this kind that a heartbeat may have extended. */
+  onAdvance(kind: 'MongoDB' | 'Backup', listener: (object: StoredObject) => void): () => void {
+    const notify = (database: Database): void =>
+      (kind === 'Backup' ? this.#deps.backupIndex.backupsNaming(database.metadata) : [database]).forEach(
+        listener,
+      );
+    this.#listeners.add(notify);
+    return () => this.#listeners.delete(notify);
+  }
+
+  #backupStatus({ status }: BackupObject): Status | undefined {
+    const ranges = this.#entries.get(status?.source?.uid ?? '')?.ranges.get(status?.destination ?? '');
+    const end = status && reportedOpenEnd(status, ranges);
+    return end && compareEnds(end, status) > 0 ? { ...status, ...end } : undefined;
+  }
+
+  #databaseStatus(database: Database): Database['status'] {
+    const { metadata, status } = database;
+    const entry = this.#entries.get(metadata.uid);
+    if (!entry || !status?.backup) return null;
+    const snapshots = this.#newestSnapshots(database, entry).filter((each) => each !== undefined);
+    const backup = extendSummary(status.backup, snapshots, this.#deps.clock.now());
+    return equalValues(backup, status.backup) ? null : { ...status, backup };
+  }
+
+  /** For each destination, the newest snapshot with its reported end. Undefined if it is unusable, or heartbeats do not extend it. */
+  #newestSnapshots(database: Database, { ranges }: Entry): readonly (Status | undefined)[] {
+    const backups = this.#deps.backupIndex.backupsNaming(database.metadata);
+    return destinationStorages(database.spec).map((storage) => {
+      const { status } =
+        backups.findLast(
+          ({ status }) => status?.continuous && status.state === 'Succeeded' && status.storage === storage,
+        ) ?? {};
+      if (status?.source?.uid !== database.metadata.uid || status.problem || hasFailedProof(status))
+        return undefined;
+      const end = reportedOpenEnd(status, ranges.get(status.destination ?? ''));
+      return end && { ...status, ...end };
+    });
+  }
+}
