@@ -10,15 +10,13 @@ import { clusterName, type FleetSize } from './fleet.part.ts';
 import { fleetSize, PATIENCE, type RunningFleet, WORKING_TREE, withFleet } from './fleetProcesses.part.ts';
 import { type Watched, watchSteady } from './fleetSteady.part.ts';
 import { ARCHIVE_PERIODS } from './fleetWindows.part.ts';
-import { type BenchResult, compared, load, sleep, until } from './lib.ts';
+import { type BenchResult, compared, load, until } from './lib.ts';
 
 export const name = 'fleet-windows';
 export const withoutMongodb = true;
 
 const SECONDS = Number(process.env['BELAY_BENCH_SECONDS'] ?? 300);
 const WARM_UP_SECONDS = 30;
-/** After its start, the control plane derives a key for the record of each database. */
-const RECORD_SECONDS = 0.15;
 
 /** Waits until a sample of the databases has its new snapshot, a running archive and no problem with its backups. */
 async function untilProtected(stack: Stack, { clusters }: FleetSize): Promise<void> {
@@ -37,7 +35,8 @@ export async function* run(): AsyncGenerator<BenchResult> {
   const steady = (fleet: RunningFleet): Promise<Watched> => watchSteady(fleet, WARM_UP_SECONDS, SECONDS);
   const windowsSince = Math.floor(Date.now() / SECOND) * SECOND;
   const [idle, busy] = await withFleet(WORKING_TREE, { ...size, windowsSince }, async (fleet) => {
-    await Promise.all([untilProtected(fleet.stack, size), sleep(size.clusters * RECORD_SECONDS * SECOND)]);
+    await untilProtected(fleet.stack, size);
+    await until('the records', async () => fleet.agents.hasAllRecords, PATIENCE, 500);
     const first = await steady(fleet);
     fleet.agents.upload((SECOND * size.clusters) / ARCHIVE_PERIODS.busy);
     return [first, await steady(fleet)] as const;

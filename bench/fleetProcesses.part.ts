@@ -8,7 +8,7 @@ import { type ControlPlaneMetrics, cpuMillis, metricsOf, say, until } from './li
 import type { FromPlayer, ToPlayer } from './player.part.ts';
 
 /** The longest wait for the whole fleet. */
-export const PATIENCE = 600_000;
+export const PATIENCE = 1_800_000;
 
 /** Tests replace the catalog of advisories with an empty one. A fleet uses the shipped one, because advisories enlarge each status. */
 export const FLEET_STACK: StackOptions = { agents: [], env: { BELAY_CATALOG: '' } };
@@ -169,6 +169,8 @@ export async function untilIdle(stack: Stack): Promise<void> {
 }
 
 export class FakeAgents {
+  /** The storages have the record of every database. */
+  hasAllRecords = false;
   readonly #child: ChildProcess;
   readonly #waiting = new Map<string, (at: number) => void>();
 
@@ -178,6 +180,7 @@ export class FakeAgents {
       execArgv: ['--disable-warning=ExperimentalWarning'],
     });
     this.#child.on('message', (message: FromPlayer) => {
+      this.hasAllRecords ||= message.t === 'recorded';
       if (message.t === 'run') this.#waiting.get(`${message.serviceId} ${message.kind}`)?.(message.at);
     });
   }

@@ -33,6 +33,16 @@ export const STORAGE = {
   encryption: { passwordSecretKeyRef: { name: 'main' } },
 };
 
+const NOTHING_TO_READ = {
+  after: '',
+  readBytes: 0,
+  remainingBytes: 0,
+  totalBytes: 0,
+  faults: [],
+  restored: [],
+  keyFiles: {},
+};
+
 type Database = { readonly uid: string; readonly name: string; readonly version: string };
 
 function snapshotOf({ uid, name: set, version }: Database, name: string, at: Millis): BackupInfo {
@@ -101,6 +111,7 @@ export class Windows {
   readonly #databases: ReadonlyMap<string, Database>;
   readonly #taken = new Map<string, BackupInfo[]>();
   readonly #archivedUntil = new Map<string, Millis>();
+  readonly #records = new Map<string, string>();
   readonly #second: () => Millis;
 
   constructor(since: Millis, databases: readonly Database[], now = Date.now) {
@@ -155,7 +166,18 @@ export class Windows {
     return { ...backup, archive: { ...backup.archive, ranges: this.#rangesOf(database) } };
   }
 
-  answer({ kind, storage }: StorageCommand): StorageResult {
+  get hasAllRecords(): boolean {
+    return this.#records.size === this.#databases.size;
+  }
+
+  answer(command: StorageCommand): StorageResult {
+    const { kind, storage } = command;
+    if (kind === 'readBack') return { ok: true, found: [], readBack: NOTHING_TO_READ };
+    if (kind === 'record') {
+      if (command.data) this.#records.set(storageLocation(storage), command.data);
+      const record = this.#records.get(storageLocation(storage));
+      return { ok: true, found: [], ...(record && { record }) };
+    }
     const database = this.#databases.get(/\/(c\d+)-/.exec(storageLocation(storage))?.[1] ?? '');
     if (kind !== 'list' || database === undefined)
       return { ok: true, found: [], marker: { present: true, mounted: false } };

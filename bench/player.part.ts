@@ -32,6 +32,7 @@ import { ARCHIVE_PERIODS, WINDOW_FEATURES, Windows } from './fleetWindows.part.t
 export type ToPlayer = { readonly t: 'report' | 'upload'; readonly perSecond: number };
 export type FromPlayer =
   | { readonly t: 'connected'; readonly hosts: number }
+  | { readonly t: 'recorded' }
   | { readonly t: 'run'; readonly serviceId: string; readonly kind: string; readonly at: number };
 
 /** Batches of reports per second. */
@@ -124,7 +125,12 @@ function connect(
     identity: () => ({ host: hostName(host), keyPem, certificatePem, caPem }),
     handlers: {
       publish: async () => {},
-      ...(windows && { storage: async (command) => windows.answer(command) }),
+      ...(windows && {
+        storage: async (command) => {
+          if (command.kind === 'record' && windows.hasAllRecords) tell({ t: 'recorded' });
+          return windows.answer(command);
+        },
+      }),
       run: async (serviceId, command) => {
         tell({ t: 'run', serviceId, kind: command.kind, at: now() });
         if (windows) {

@@ -5,7 +5,7 @@ import { commandLine } from '../../../../../base/commandLine.ts';
 import { BelayError, permanent } from '../../../../../base/error.ts';
 import type { Secret } from '../../../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
-import type { Agents } from '../../../../../channel/agents.ts';
+import type { Agents, HostReport } from '../../../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../../../channel/dedicatedHosts.ts';
 import type { Store } from '../../../../../engine/store.ts';
 import type { BackupStorage } from '../../../../../model/index.ts';
@@ -257,22 +257,22 @@ export class Storages {
       (['snapshots', 'storageMarker', 'shardedSnapshots', 'oplogArchive', 'continuations'] as const).filter(
         (name) => supports(facts, name),
       ).length;
-    const usable = this.#agents
-      .hosts()
-      .flatMap(({ connected, facts }) => (connected && supports(facts, 'backups') ? facts : []))
-      .filter(
-        (facts) =>
-          (supports(facts, 'snapshots') || snapshots === undefined) && !excluded.includes(facts.name),
-      )
-      .filter((facts) => command.kind !== 'pruneOplog' || supports(facts, 'oplogArchive'))
-      .filter((facts) => !needsRecords(command) || supports(facts, 'databaseRecords'))
-      .filter((facts) => !usesRclone(storage) || supports(facts, 'rcloneStorages'))
-      .sort((a, b) => rank(b) - rank(a) || preferred.indexOf(a.name) - preferred.indexOf(b.name))
-      .map(({ name }) => name);
-    const own = usable.filter((name) => preferred.includes(name));
+    const usable = (hosts: readonly HostReport[]): readonly string[] =>
+      hosts
+        .flatMap(({ connected, facts }) => (connected && supports(facts, 'backups') ? facts : []))
+        .filter(
+          (facts) =>
+            (supports(facts, 'snapshots') || snapshots === undefined) && !excluded.includes(facts.name),
+        )
+        .filter((facts) => command.kind !== 'pruneOplog' || supports(facts, 'oplogArchive'))
+        .filter((facts) => !needsRecords(command) || supports(facts, 'databaseRecords'))
+        .filter((facts) => !usesRclone(storage) || supports(facts, 'rcloneStorages'))
+        .sort((a, b) => rank(b) - rank(a) || preferred.indexOf(a.name) - preferred.indexOf(b.name))
+        .map(({ name }) => name);
+    const own = usable([...new Set(preferred)].flatMap((name) => this.#agents.host(name) ?? []));
     if (own.length > 0 || (storage.type === 'filesystem' && (await this.#anyMayReturn(preferred))))
       return own;
-    return usable.filter((name) => !isDedicatedHost(name));
+    return usable(this.#agents.hosts()).filter((name) => !isDedicatedHost(name));
   }
 
   /** Runs a command on the first host that sees the storage's marker, and whose mount responds. `host` is absent if the control plane ran it. */
