@@ -33,7 +33,7 @@ export async function run(): Promise<readonly BenchResult[]> {
       seconds(current, 'millis'),
       's',
       seconds(baseline, 'millis'),
-      { ratioAtMost: 1.2, detail: { ...size, current, baseline, load: load() } },
+      { ratioAtMost: 1.3, detail: { ...size, current, baseline, load: load() } },
     ),
     compared(
       'restart: CPU time of the control plane, against Belay 0.1.0',

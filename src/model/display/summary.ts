@@ -109,6 +109,12 @@ export function summarize(database: Database): Summary {
   return { label, message, details, warnings: warningsOf(status) };
 }
 
+/** A host without cgroup limits affects every database on it permanently, and would hide the warnings that need action. */
+export function withoutHostNotes({ status }: Database, summary: Summary): Summary {
+  const notes = status?.problems?.filter(({ code }) => code === 'ResourcesNotLimited').map(warningText);
+  return { ...summary, warnings: summary.warnings.filter((text) => !notes?.includes(text)) };
+}
+
 function messageOf(label: StatusLabel, { phase, message }: Partial<MongoDBStatus>, block = ''): string {
   if (label === 'Reconciling' && phase === 'Ready') return 'the latest change has not been reconciled yet';
   // The message of an earlier release describes the wait, also once that is a block.

@@ -3,7 +3,7 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { stringify } from 'yaml';
 import { advisoryCount } from '../../model/display/advisories.ts';
-import { summarize } from '../../model/display/summary.ts';
+import { summarize, withoutHostNotes } from '../../model/display/summary.ts';
 import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { editable } from '../../model/schema/editable.ts';
@@ -69,7 +69,7 @@ export function Database({ tab = 'overview', ...key }: ObjectName & { tab?: stri
 
 function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
   const { metadata, spec, status } = database;
-  const { label, warnings } = summarize(database);
+  const { label, warnings } = withoutHostNotes(database, summarize(database));
   const { operate } = useRights(database);
   const watched = isWatched(database);
   const tabs = watched ? WATCHED_TABS : [...TABS.keys()].filter((name) => operate || name !== 'logs');

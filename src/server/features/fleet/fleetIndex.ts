@@ -6,9 +6,8 @@ import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { HEALTH_LEVELS, levelOf } from '../../../model/display/fleet.ts';
 import { protectionOf } from '../../../model/display/protection.ts';
-import { type Summary, summarize } from '../../../model/display/summary.ts';
+import { summarize, withoutHostNotes } from '../../../model/display/summary.ts';
 import type { MongoDB } from '../../../model/index.ts';
-import { warningText } from '../../../model/kinds/statusProblem.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { ObjectIndex } from '../../../mongodb/effects/core/objectIndex.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
@@ -100,12 +99,6 @@ function entryOf(object: StoredObject): Entry {
     ...(status?.members ?? []).map((member) => member.hostName),
   ];
   return { key: `${row.name} ${row.namespace}`, row, searchText: words.join(' ').toLowerCase() };
-}
-
-/** A host without cgroup limits affects every database on it permanently, and would hide the warnings that need action. */
-function withoutHostNotes({ status }: MongoDB, summary: Summary): Summary {
-  const notes = status?.problems?.filter(({ code }) => code === 'ResourcesNotLimited').map(warningText);
-  return { ...summary, warnings: summary.warnings.filter((text) => !notes?.includes(text)) };
 }
 
 function fleetRow(database: MongoDB): FleetRow {
