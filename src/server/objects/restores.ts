@@ -34,6 +34,7 @@ import { keptFor, withRestore } from '../../mongodb/plan/protection/restore/stat
 import type { RestoreProblem, RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
 import { undoRefusal } from '../../mongodb/plan/protection/restore/undoRefusal.ts';
 import type { ApiDeps } from '../deps.ts';
+import { laterWriteNotes, laterWriteProblems } from './latestWrites.ts';
 import { desiredOfNew, sceneOf, swapsOf } from './scene.ts';
 
 type Spec = Restore['spec'];
@@ -92,7 +93,7 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   const accepted = collections === null ? acceptRestore(scene, request) : undefined;
   const found = collections === null ? [] : collectionProblems(scene, collections);
   const refusals = accepted?.ok === false ? accepted.error : found;
-  const problems = refusals.length === 0 ? await sourceProblems(deps, request) : refusals;
+  const problems = refusals.length === 0 ? await sourceProblems(deps, request, spec) : refusals;
   return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
 }
 
@@ -124,7 +125,7 @@ async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): 
   const storage = backup && (await deps.store.get(storageKeyOf(backup)));
   return [
     ...restoreProblems(request, desired, initialState(desired)),
-    ...(await sourceProblems(deps, request)),
+    ...(await sourceProblems(deps, request, restore)),
     ...(backup && storage ? encryptionProblems(storage, backup.status ?? {}, spec) : []),
   ].map(({ field, message }) => ({ path: `spec.dataSource.${field}`, message }));
 }
@@ -137,7 +138,11 @@ async function needsPods({ store }: ApiDeps, key: ObjectKey<'Backup'>): Promise<
   return (await listAll(store, 'Host')).every(({ metadata }) => isDedicatedHost(metadata.name));
 }
 
-async function sourceProblems(deps: ApiDeps, request: RestoreRequest): Promise<readonly RestoreProblem[]> {
+async function sourceProblems(
+  deps: ApiDeps,
+  request: RestoreRequest,
+  spec: Spec,
+): Promise<readonly RestoreProblem[]> {
   const { source } = request;
   if (source === null || 'unavailable' in source) return [];
   const origin = await deps.store.get({
@@ -145,7 +150,12 @@ async function sourceProblems(deps: ApiDeps, request: RestoreRequest): Promise<r
     namespace: source.namespace,
     name: source.database,
   });
-  return [...swapProblems(await swapsOf(deps, origin), request), ...(await passwordProblems(deps, request))];
+  const backup = await deps.store.get({ kind: 'Backup', namespace: source.namespace, name: source.name });
+  return [
+    ...(await laterWriteProblems(deps, backup, spec)),
+    ...swapProblems(await swapsOf(deps, origin), request),
+    ...(await passwordProblems(deps, request)),
+  ];
 }
 
 export async function passwordProblems(
@@ -191,9 +201,15 @@ export async function restoreSettingsWarnings(
     // A collection that is restored under another name has no TTL.
     const contents =
       restore.restoreAs === undefined ? contentNotes(input.state, { ...request, source }, true) : [];
-    const { problem } = (await deps.store.get(backupKeyOf(key.namespace, restore)))?.status ?? {};
+    const backup = await deps.store.get(backupKeyOf(key.namespace, restore));
+    const { problem } = backup?.status ?? {};
     const known = problem ? [`backup ${source.name} is marked ${problem.reason}: ${problem.message}`] : [];
-    const notes = [...known, ...contents, ...plannedSettingsNotes(input, { source, namespaces })];
+    const notes = [
+      ...known,
+      ...laterWriteNotes(deps, backup, restore),
+      ...contents,
+      ...plannedSettingsNotes(input, { source, namespaces }),
+    ];
     return notes.map((message) => ({ path, message }));
   };
   if (kind === 'Restore') {

@@ -8,6 +8,8 @@ import type { MemberRef } from '../../../../channel/agents.ts';
 import { RESYNC_PERIOD } from '../../../../engine/limits.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
 import type { OplogRange } from '../../../../protocol/oplogRanges.ts';
+import { laterWriteNotes, laterWriteProblems } from '../../../../server/objects/latestWrites.ts';
+import { ArchiveEnds } from './archiveEnds.ts';
 import { keySecretsOf, passwordSecretOf } from './storage/storages.ts';
 
 const DATABASE = '/api/v1/namespaces/default/mongodb/c0';
@@ -105,6 +107,27 @@ test('the last heartbeat is stored when all hosts are lost', async () => {
   for (const { facts } of rig.fleet.hosts()) rig.fleet.connect(facts.name, false);
   await rig.clock.advance(SECOND);
   expect(await stored()).toMatchObject({ archive: { savedUntil: time }, restorable: [{ to: time }] });
+});
+
+test('after a crash, a restore to the stored latest position is compared with the storage', async () => {
+  const time = await upload();
+  const archiveEnds = new ArchiveEnds({
+    ...rig.deps,
+    ...rig.control.provider,
+    informer: rig.control.engine.informer,
+  });
+  const deps = { ...rig.deps, archiveEnds };
+  const [backup = null] = (await rig.store.list({ kind: 'Backup' })).items;
+  const target = { oplogPosition: backup!.status!.latest!.position };
+  expect(laterWriteNotes(deps, backup, target)).toHaveLength(1);
+  expect(await laterWriteProblems(deps, backup, target)).toMatchObject([
+    { message: expect.stringContaining(time) },
+  ]);
+  expect(archiveEnds.current(backup)?.status?.latest?.time).toBe(time);
+  expect([await laterWriteProblems(deps, backup, target), laterWriteNotes(deps, backup, target)]).toEqual([
+    [],
+    [],
+  ]);
 });
 
 test('an archive without heartbeats is late as soon as its limit has passed', async () => {

@@ -68,17 +68,28 @@ export class ArchiveEnds {
       this.#entries.get(uid)?.reports.delete(serviceId);
       return false;
     }
-    const entry: Entry = this.#entries.get(uid) ?? { ranges: new Map(), reports: new Map(), isSteady: false };
-    this.#entries.set(uid, entry);
+    const entry = this.#entryOf(uid);
     const active = archives.filter(({ state }) => state === 'active');
-    for (const { location, ranges = [] } of active)
-      if (ranges.slice(-1).every((last) => isRoutine(last, clock.now())))
-        entry.ranges.set(location, { ...entry.ranges.get(location), [set]: ranges });
+    for (const { location, ranges = [] } of active) this.#keep(entry, location, set, ranges);
     const last = entry.reports.get(serviceId);
     const isSame = last !== undefined && isHeartbeat(last.facts, facts, clock.now());
     entry.reports.set(serviceId, { facts, revision: isSame ? last.revision : {} });
     if (isSame && active.length > 0) for (const listener of this.#listeners) listener(database);
     return isSame && entry.isSteady;
+  }
+
+  /** The range of this snapshot is open, its database exists, and this process has not learned its end. */
+  isUnknown({ status }: BackupObject): boolean {
+    if (!status?.continuous || status.rangeEndReason || !this.#deps.informer.byUid(status.source?.uid ?? ''))
+      return false;
+    return status.replicaSets?.some((set) => this.#rangesOf(status)?.[set] === undefined) === true;
+  }
+
+  /** The listing of a snapshot's directory stands in for the replica sets that have not reported. */
+  addListing({ status }: BackupObject, listed: SetRanges): void {
+    if (!status?.source || !status.destination) return;
+    for (const [set, ranges] of Object.entries({ ...listed, ...this.#rangesOf(status) }))
+      this.#keep(this.#entryOf(status.source.uid), status.destination, set, ranges);
   }
 
   /** A database is steady while its backups are ready, and heartbeats younger than `maxAge` extend the range on each destination. */
@@ -90,7 +101,7 @@ export class ArchiveEnds {
     entry.isSteady =
       conditions.some(({ type, status }) => type === 'BackupReady' && status === 'True') &&
       (backup?.clockSkew ?? backup?.archive?.previousStorage) === undefined &&
-      this.#newestSnapshots(database, entry).every((snapshot) => timeOf(snapshot?.restorableUntil) > oldest);
+      this.#newestSnapshots(database).every((snapshot) => timeOf(snapshot?.restorableUntil) > oldest);
     return entry.isSteady;
   }
 
@@ -131,23 +142,36 @@ export class ArchiveEnds {
     return () => this.#listeners.delete(notify);
   }
 
+  #entryOf(uid: string): Entry {
+    const entry = this.#entries.get(uid) ?? { ranges: new Map(), reports: new Map(), isSteady: false };
+    this.#entries.set(uid, entry);
+    return entry;
+  }
+
+  #keep(entry: Entry, location: string, set: string, ranges: SetRanges[string]): void {
+    if (ranges.slice(-1).every((last) => isRoutine(last, this.#deps.clock.now())))
+      entry.ranges.set(location, { ...entry.ranges.get(location), [set]: ranges });
+  }
+
+  #rangesOf({ source, destination = '' }: Status): SetRanges | undefined {
+    return this.#entries.get(source?.uid ?? '')?.ranges.get(destination);
+  }
+
   #backupStatus({ status }: BackupObject): Status | undefined {
-    const ranges = this.#entries.get(status?.source?.uid ?? '')?.ranges.get(status?.destination ?? '');
-    const end = status && reportedOpenEnd(status, ranges);
+    const end = status && reportedOpenEnd(status, this.#rangesOf(status));
     return end && compareEnds(end, status) > 0 ? { ...status, ...end } : undefined;
   }
 
   #databaseStatus(database: Database): Database['status'] {
     const { metadata, status } = database;
-    const entry = this.#entries.get(metadata.uid);
-    if (!entry || !status?.backup) return null;
-    const snapshots = this.#newestSnapshots(database, entry).filter((each) => each !== undefined);
+    if (!this.#entries.has(metadata.uid) || !status?.backup) return null;
+    const snapshots = this.#newestSnapshots(database).filter((each) => each !== undefined);
     const backup = extendSummary(status.backup, snapshots, this.#deps.clock.now());
     return equalValues(backup, status.backup) ? null : { ...status, backup };
   }
 
   /** For each destination, the newest snapshot with its reported end. Undefined if it is unusable, or heartbeats do not extend it. */
-  #newestSnapshots(database: Database, { ranges }: Entry): readonly (Status | undefined)[] {
+  #newestSnapshots(database: Database): readonly (Status | undefined)[] {
     const backups = this.#deps.backupIndex.backupsNaming(database.metadata);
     return destinationStorages(database.spec).map((storage) => {
       const { status } =
@@ -156,7 +180,7 @@ export class ArchiveEnds {
         ) ?? {};
       if (status?.source?.uid !== database.metadata.uid || status.problem || hasFailedProof(status))
         return undefined;
-      const end = reportedOpenEnd(status, ranges.get(status.destination ?? ''));
+      const end = reportedOpenEnd(status, this.#rangesOf(status));
       return end && { ...status, ...end };
     });
   }
