@@ -61,9 +61,12 @@ function periodOf(
   );
   const recovery = earlier.findLast(({ reason }) => RECOVERIES.includes(reason))?.at ?? 0;
   const fault = earlier.find(({ at, reason }) => at >= recovery && FAULTS.includes(reason))?.at ?? Infinity;
+  // After the loss of a primary, writes and the other members recover while the database stays Degraded.
+  const phase = earlier.findLast(({ reason }) => reason === 'Ready' || reason === 'Degraded');
+  const degraded = phase?.reason === 'Degraded' ? phase.at : Infinity;
   const start = Math.min(old.startedAt, ...alerts.map(({ at }) => at));
   const end = Math.max(...alerts.map(({ endedAt = Infinity }) => endedAt));
-  const startedAt = Math.trunc(start <= watchedSince ? Math.min(start, fault) : start);
+  const startedAt = Math.trunc(start <= watchedSince ? Math.min(start, fault, degraded) : start);
   if (end === Infinity) return { startedAt, endedAt: null };
   return { startedAt, endedAt: end <= watchedSince && recovery > start ? Math.min(end, recovery) : end };
 }
