@@ -246,6 +246,7 @@ const TWO_STORAGES = {
     all: () => [],
   },
   backupIndex: { backupsNaming: () => ['main', 'offsite'].map(snapshotOn) },
+  archiveEnds: { current: (object: unknown) => object },
 };
 
 /** Where the members of a new replica set go. */

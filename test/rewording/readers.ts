@@ -43,6 +43,7 @@ const controlPlaneWith = (database: Database, now: Millis): ApiDeps =>
     informer: { all: (kind: string) => (kind === 'MongoDB' ? [database] : []) },
     store: { get: async () => null, list: async () => ({ items: [], continue: null }) },
     agents: { host: () => null },
+    archiveEnds: { current: (object: unknown) => object },
     clock: { now: () => now },
   }) as unknown as ApiDeps;
 

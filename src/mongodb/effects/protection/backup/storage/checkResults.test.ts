@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { DAY, MINUTE, SECOND } from '../../../../../base/units.ts';
+import { DAY, HOUR, MINUTE, SECOND } from '../../../../../base/units.ts';
 import { succeededStatus } from '../../../../plan/protection/backup/catalog/backups.ts';
 import type { BackupObject, StorageObject } from '../catalog/objects.ts';
 import { compareWithListing, sizeWarnings, storageInputs } from './checkResults.ts';
@@ -65,7 +65,7 @@ test('a check extends the range of an older snapshot only if the members do not'
   expect(findingsOf(0, true)).toEqual([]);
   expect(findingsOf(9 * MINUTE, true)).toEqual(['day-2', 'day-1']);
   expect(findingsOf(9 * MINUTE, false)).toEqual(all);
-  expect(findingsOf(60 * MINUTE, true)).toEqual(all);
+  expect(findingsOf(3 * HOUR, true)).toEqual(all);
   expect(findingsOf(9 * MINUTE, true, { endCode: 'SegmentLost', endReason: 'a segment is gone' })).toEqual(
     all,
   );

@@ -105,8 +105,10 @@ function installation({
     all(kind).find(({ metadata }) => metadata.name === name);
   const informer = { all, get, onChange: () => {} } as unknown as Informer;
   const sent: StorageCommand[] = [];
+  const host = { connected: true, facts: { name: 'a', features: FEATURES } };
   const agents = {
-    hosts: () => [{ connected: true, facts: { name: 'a', features: FEATURES } }],
+    hosts: () => [host],
+    host: () => host,
     storage: async (_: string, command: StorageCommand) => {
       if (command.kind !== 'marker') sent.push(command);
       const result = await runStorageCommand(command, 60_000);

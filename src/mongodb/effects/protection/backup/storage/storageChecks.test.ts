@@ -52,6 +52,7 @@ function bucket(databases: number, answer: (command: StorageCommand, clock: Manu
     storages: new Storages(store as never, {} as never, agents as never),
     informer: { byUid: () => object, get: () => null },
     backupIndex: { usersOf: () => backups },
+    archiveEnds: { current: (object: unknown) => object },
     fenceOf: () => ({}),
     returning: { until: 0 },
   };
