@@ -9,6 +9,7 @@ import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive
 import { alter, archivedTime, segmentsWith, whileArchiverRests } from '../../support/archiveDamage.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database, type Fields } from '../../support/database.ts';
+import { untilIdle } from '../../support/idle.ts';
 import { contents, insert, ONE_MEMBER, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -88,6 +89,8 @@ test('a restore names a missing key, and continues when it is back', async () =>
   const [key = ''] = globSync(`${path}/oplog/*/key-*`);
   const intact = readFileSync(key);
   await whileArchiverRests(db, async () => {
+    // The reading that follows a proof would write the key back.
+    await untilIdle(db);
     rmSync(key);
     const spec = { namespaces: ['shop.orders'], restoreAs: 'shop.keyless', backup, pointInTime };
     await stack.apply(restoreDocument(db, 'keyless', spec));
