@@ -71,8 +71,12 @@ export async function rewind(scenario: Scenario, interrupt?: () => Promise<void>
   const { ledger } = scenario.shop;
   const replaced = ledger.currentHistory;
   const { flags, expected } = offeredPosition(scenario, { inPlace: true });
-  const restore = (...args: string[]): Promise<string> =>
-    create(scenario, 'restores', 'restore', ...args, '--yes');
+  const restore = (...args: string[]): Promise<string> => {
+    const from = Date.now();
+    return create(scenario, 'restores', 'restore', ...args, '--yes').finally(() =>
+      scenario.shop.replacements.push({ from, to: Date.now() }),
+    );
+  };
   const client = await (scenario.owner?.set.connect() ??
     scenario.site.inTurn(() => scenario.site.stack.connect('shop', 'databaseAdmin')));
   await besideNeighbour(scenario, client, async () => {

@@ -28,7 +28,7 @@ export const timeTarget = ({ shop }: Scenario, time: Millis): Target => ({
 /** An offered time, mostly from the current step. The ends of a range are the likeliest to be wrong. */
 export function offeredTime(scenario: Scenario, { inPlace = false } = {}): Target {
   const { shop, rng, period } = scenario;
-  const ranges = inPlace ? shop.rangesInPlace : shop.ranges;
+  const ranges = shop.targets(inPlace);
   const recent = ranges.filter(({ to }) => to > period.from);
   const range = rng.pick(recent.length > 0 && rng.chance(0.8) ? recent : ranges);
   if (range === undefined) throw new Refusal('no time is offered');
@@ -42,7 +42,7 @@ export function offeredTime(scenario: Scenario, { inPlace = false } = {}): Targe
 /** The position after a recent insert, away from the ends of its range. */
 export function offeredPosition(scenario: Scenario, { inPlace = false } = {}): Target {
   const { shop, rng, period } = scenario;
-  const ranges = inPlace ? shop.rangesInPlace : shop.ranges;
+  const ranges = shop.targets(inPlace);
   const offered = shop.ledger
     .acknowledged()
     .filter(({ nextPosition }) => nextPosition !== undefined)

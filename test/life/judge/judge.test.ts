@@ -42,6 +42,14 @@ describe('the ledger', () => {
     expect(ledger.difference([1, 2, 6], ledger.at(65 * SECOND))).toContain('should not have');
     expect(ledger.difference([1, 2], ledger.at(25 * SECOND))).toBeUndefined();
   });
+
+  test('allows only the first write after a restore in the replaced data too', () => {
+    const ledger = ledgerOf(7);
+    ledger.branch([1, 6, 7], 6);
+    const replaced = [1, 2, 3, -3, 5];
+    expect(ledger.difference([...replaced, 6], [ledger.through(0)])).toBeUndefined();
+    expect(ledger.difference([...replaced, 6, 7], [ledger.through(0)])).toContain('should not have');
+  });
 });
 
 describe('a write at minute 1', () => {

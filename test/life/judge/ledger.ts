@@ -134,9 +134,11 @@ export class Ledger {
   ): Expectation {
     const { base } = this.#histories[history]!;
     const own = this.writes.filter((write) => this.historyOf(write) === history);
+    // If a restore interrupts a write, the driver repeats it, so both histories can have it.
+    const repeated = this.writes.filter(({ id }) => id === this.#histories[history + 1]?.firstId);
     return {
       required: new Set([...base, ...own.filter(isAcknowledged).filter(isRequired).flatMap(idsOf)]),
-      optional: new Set(own.filter(isPossible).flatMap(idsOf)),
+      optional: new Set([...own, ...repeated].filter(isPossible).flatMap(idsOf)),
     };
   }
 }

@@ -23,6 +23,8 @@ export class Subject {
   readonly name: string;
   readonly ledger = new Ledger();
   readonly application: Application;
+  /** The periods in which collections were replaced. A restore to a time inside a swap is refused. */
+  readonly replacements: Omit<Range, 'cloneOnly'>[] = [];
   /** The user's file. */
   spec: Fields;
   status: Partial<MongoDBStatus> = {};
@@ -56,6 +58,20 @@ export class Subject {
 
   get rangesInPlace(): readonly Range[] {
     return this.ranges.filter(({ cloneOnly }) => !cloneOnly);
+  }
+
+  /** The ranges, without the replacements. */
+  targets(inPlace: boolean): readonly Range[] {
+    return this.replacements.reduce(
+      (ranges, { from, to }) =>
+        ranges
+          .flatMap((range) => [
+            { ...range, to: Math.min(range.to, Math.floor(from / SECOND) * SECOND) },
+            { ...range, from: Math.max(range.from, Math.ceil(to / SECOND) * SECOND) },
+          ])
+          .filter((range) => range.from <= range.to),
+      inPlace ? this.rangesInPlace : this.ranges,
+    );
   }
 
   get isBackupReady(): boolean {
