@@ -77,13 +77,14 @@ describe.skipIf(noEngine)('an empty volume', () => {
   });
 
   test('does not return to an earlier generation when the latest has lost its snapshot', async () => {
-    const { key = '' } = (await newestFiles()).find((file) => file.key.endsWith('.snapshot.json')) ?? {};
-    const metadata = (await bucket.read(key)) ?? '';
-    await bucket.remove(key);
+    // The continuation would stand in for the snapshot, so it goes too.
+    const keys = (await newestFiles()).flatMap(({ key }) => (key.endsWith('.snapshot.json') ? key : []));
+    const metadata = await Promise.all(keys.map((key) => bucket.read(key)));
+    for (const key of keys) await bucket.remove(key);
     await example.run('docker compose up --detach mongo');
     await expectUnavailable(/has later writes, but no complete snapshot.*--start-from shop-/s);
     await example.run('docker compose rm --stop --force mongo');
-    await bucket.write(key, metadata);
+    for (const [index, key] of keys.entries()) await bucket.write(key, metadata[index] ?? '');
   });
 
   test('stays unhealthy after a failed restore, and tries again when the damage is repaired', async () => {

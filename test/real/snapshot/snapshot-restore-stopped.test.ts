@@ -134,7 +134,7 @@ test('a restore is undone from its safety snapshot', async () => {
   expect(await contents(db)).toEqual({ 'shop.marks': [1, 2] });
 });
 
-test('with a member down, the plan and the result say that later writes are unprotected', async () => {
+test('with a member down, later writes are restorable, unless the backup is of another database', async () => {
   await db.delete();
   await Promise.all(['db2', 'db3'].map((host) => startHost(stack, host)));
   const three = await Database.create(stack, 'three', {
@@ -144,17 +144,23 @@ test('with a member down, the plan and the result say that later writes are unpr
     ...windowPolicy(),
   });
   const base = await nextBackup(three);
-  expect(await planOf('three', base)).not.toContain('unprotected');
+  expect(await planOf('three', backup)).not.toContain('unprotected');
   const { name, hostName = '' } = await three.member({ state: 'SECONDARY' });
   await killHost(stack, hostName);
   const warning = `later writes are unprotected until ${name} is back`;
-  await stack.until(async () => (await planOf('three', base)).includes(warning), 'the warning in the plan');
+  await stack.until(async () => (await planOf('three', backup)).includes(warning), 'the warning in the plan');
+  expect(await planOf('three', base)).not.toMatch(/unprotected|not protected/);
   await stack.apply(restoreDocument(three, 'degraded', { backup: base }));
   expect(await untilRestore(stack, 'degraded')).toMatchObject({
     state: 'Succeeded',
-    message: expect.stringContaining(warning),
+    message: expect.not.stringContaining('unprotected'),
   });
+  await insert(three, 'shop.orders', [1]);
   const since = Date.now();
+  const { lastSuccessful } = await new Backups(three).untilSummary(({ restorable }) =>
+    restorable.some(({ to }) => Date.parse(to) > since),
+  );
+  expect(lastSuccessful?.name).toBe(base);
   await startHost(stack, hostName);
   await nextBackup(three, since);
 });
