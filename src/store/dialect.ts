@@ -16,6 +16,8 @@ export interface Dialect {
    * databases behave alike: no serialisation failures and no deadlocks to reason about.
    */
   readonly db: Db;
+  /** Without a server, heartbeats use this handle, whose transactions go before all that wait for `db`. */
+  readonly urgentDb?: Db;
   /** A database server's clock, and a connection for heartbeats that never queues behind writers. */
   readonly server?: { readonly db: Db; now(): Promise<number> };
   readonly types: ColumnTypes;

@@ -160,17 +160,15 @@ export async function readChanges(
   limit: number,
 ): Promise<ChangeSlice> {
   const { kinds, namespace } = filter;
+  // With these conditions in the join, SQLite would build an index of all changes for each call.
+  let wanted = db.selectFrom('changes').select(['version', 'type', 'object']).where('version', '>', after);
+  if (kinds !== undefined) wanted = wanted.where('kind', 'in', kinds.length === 0 ? [''] : [...kinds]);
+  if (namespace !== undefined) wanted = wanted.where('namespace', '=', namespace);
   const rows = await db
     .selectFrom('sequence as s')
-    .leftJoin('changes as c', (join) => {
-      let on = join.on('c.version', '>', after);
-      if (kinds !== undefined) on = on.on('c.kind', 'in', kinds.length === 0 ? [''] : [...kinds]);
-      if (namespace !== undefined) on = on.on('c.namespace', '=', namespace);
-      return on;
-    })
+    .leftJoin(wanted.orderBy('version').limit(limit).as('c'), (join) => join.onTrue())
     .select(['s.version as head', 's.kept', 'c.version', 'c.type', 'c.object'])
     .orderBy('c.version')
-    .limit(limit)
     .execute();
   const changes = rows.flatMap((row) =>
     row.version === null ? [] : [{ version: row.version, event: decodeChange(row.type, row.object) }],

@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import type { ListQuery, NewObject, ObjectChange, ObjectKey, Store } from '../engine/store.ts';
 import { readAudit, writeAudit } from './audit.ts';
 import { StoreClock } from './clock.ts';
-import type { Dialect } from './dialect.ts';
+import type { Db, Dialect } from './dialect.ts';
 import type { StoreLimits } from './limits.ts';
 import { migrate } from './migrations.ts';
 import * as engine from './sql-engine.ts';
@@ -43,11 +43,11 @@ export async function openSqlStore(dialect: Dialect, clock: Clock, limits: Store
     await server?.db.destroy();
   };
 
-  const writeOneRow = <T>(work: (write: Write) => Promise<T>): Promise<T> =>
+  const writeOneRow = <T>(work: (write: Write) => Promise<T>, db?: Db): Promise<T> =>
     run.write((write) => {
       write.count(1);
       return work(write);
-    });
+    }, db);
 
   let metricWrites = 0;
   /** Counts as one row, because blocks add nothing to the tables that housekeeping trims. */
@@ -90,7 +90,7 @@ export async function openSqlStore(dialect: Dialect, clock: Clock, limits: Store
     lastBeat: (holder) => run.read((db) => leases.readLastBeat(db, holder)),
     heartbeat: async (heartbeat, now) => {
       if (server === undefined)
-        return writeOneRow(({ tx }) => leases.heartbeat(tx, heartbeat, Math.trunc(now)));
+        return writeOneRow(({ tx }) => leases.heartbeat(tx, heartbeat, Math.trunc(now)), dialect.urgentDb);
       // A heartbeat is idempotent, so it is retried like a read.
       const reply = await run.read(async () => leases.heartbeat(server.db, heartbeat, await timeOf(server)));
       run.writes += 1;

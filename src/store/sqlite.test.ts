@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import SqliteDatabase from 'better-sqlite3';
 import { sql } from 'kysely';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ManualClock } from '../../test/support/store/clock.ts';
 import { describeStore } from '../../test/support/store/conformance.ts';
 import { makeRng } from '../base/rng.ts';
@@ -19,6 +19,23 @@ import { openSqlStore } from './sql-store.ts';
 import { openSqlite } from './sqlite.ts';
 
 const temporary = (): string => mkdtempSync(join(tmpdir(), 'belay-store-'));
+
+// An automatic index scans its whole table for each call, which only a large store would show.
+const prepare = SqliteDatabase.prototype.prepare;
+beforeEach(() => {
+  const scanning = new Set<string>();
+  vi.spyOn(SqliteDatabase.prototype, 'prepare').mockImplementation(function (
+    this: SqliteDatabase.Database,
+    text,
+  ) {
+    const plan = /^select.* join /s.test(text)
+      ? prepare.call(this, `explain query plan ${text}`).all(text.match(/\?/g) ?? [])
+      : [];
+    if (JSON.stringify(plan).includes('AUTOMATIC')) scanning.add(text);
+    return prepare.call(this, text);
+  });
+  return () => expect([...scanning]).toEqual([]);
+});
 
 describeStore('SQLite', async ({ clock, limits }) => {
   const folder = temporary();
@@ -204,6 +221,18 @@ describe('SQLite alone', () => {
     busy = false;
     expect(await Promise.all(writes)).toHaveLength(300);
     expect(turns).toBeGreaterThan(2);
+  });
+
+  test('a heartbeat goes before the readers and writers that wait', async () => {
+    const store = await open();
+    let served = 0;
+    const others = Array.from({ length: 300 }, (_, i) =>
+      (i % 2 ? store.get(key('c0')) : store.create(object(`c${i}`))).then(() => served++),
+    );
+    const beat = { holder: 'one', beat: 1, requiredBeat: 0, renew: [], release: [], ttl: 5_000 };
+    await store.heartbeat({ ...beat, agents: 0, unreachable: [] }, clock.now());
+    expect(served).toBeLessThan(100);
+    await Promise.all(others);
   });
 
   test('a long list gives others their turn', async () => {

@@ -51,19 +51,22 @@ export interface SqliteOptions {
 export async function openSqlite(path: string, options: SqliteOptions): Promise<Dialect> {
   const where = path === ':memory:' ? path : resolve(path);
   const database = await openDatabase(where, options);
-  const db = new Kysely<Tables>({
-    dialect: {
-      createAdapter: () => new QueueingAdapter(),
-      createDriver: () =>
-        new SqliteDriver(database, options.lockPatience ?? LOCK_PATIENCE, options.turn ?? TURN),
-      createIntrospector: (handle) => new SqliteIntrospector(handle),
-      createQueryCompiler: () => new SqliteQueryCompiler(),
-    },
-  });
+  const queue = new ConnectionQueue(options.turn ?? TURN);
+  const connection = new SqliteConnection(database, options.lockPatience ?? LOCK_PATIENCE);
+  const handle = (isUrgent: boolean): Kysely<Tables> =>
+    new Kysely<Tables>({
+      dialect: {
+        createAdapter: () => new QueueingAdapter(),
+        createDriver: () => new SqliteDriver(database, connection, queue, isUrgent),
+        createIntrospector: (db) => new SqliteIntrospector(db),
+        createQueryCompiler: () => new SqliteQueryCompiler(),
+      },
+    });
   return {
     name: 'sqlite',
     where,
-    db,
+    db: handle(false),
+    urgentDb: handle(true),
     types: {
       text: sql`text`,
       bigint: sql`integer`,
@@ -119,10 +122,40 @@ function pollForeignCommits(database: Database, clock: Clock, wake: () => void):
   return async () => stop();
 }
 
-/** Leaves the queueing for the one connection to `SqliteDriver`. kysely's mutex wakes every waiter on each release. */
+/** Leaves the queueing for the one connection to `ConnectionQueue`. kysely's mutex wakes every waiter on each release. */
 class QueueingAdapter extends SqliteAdapter {
   override get supportsMultipleConnections(): boolean {
     return true;
+  }
+}
+
+/** Gives the one connection to one caller at a time. */
+class ConnectionQueue {
+  readonly #turn: Millis;
+  #turnBegan: number | undefined;
+  #inUse = false;
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(turn: Millis) {
+    this.#turn = turn;
+  }
+
+  async acquire(isUrgent: boolean): Promise<void> {
+    if (this.#inUse)
+      await new Promise<void>((resolve) => this.#waiting[isUrgent ? 'unshift' : 'push'](resolve));
+    this.#inUse = true;
+    if (this.#turnBegan === undefined) {
+      this.#turnBegan = performance.now();
+      setImmediate(() => {
+        this.#turnBegan = undefined;
+      });
+    } else if (!isUrgent && performance.now() - this.#turnBegan > this.#turn) await nextTurn();
+  }
+
+  release(): void {
+    const next = this.#waiting.shift();
+    this.#inUse = next !== undefined;
+    next?.();
   }
 }
 
@@ -130,29 +163,20 @@ class QueueingAdapter extends SqliteAdapter {
 class SqliteDriver implements Driver {
   readonly #database: Database;
   readonly #connection: SqliteConnection;
+  readonly #queue: ConnectionQueue;
+  readonly #isUrgent: boolean;
 
-  readonly #turn: Millis;
-  #turnBegan: number | undefined;
-  #inUse = false;
-  readonly #waiting: (() => void)[] = [];
-
-  constructor(database: Database, patience: Millis, turn: Millis) {
+  constructor(database: Database, connection: SqliteConnection, queue: ConnectionQueue, isUrgent: boolean) {
     this.#database = database;
-    this.#turn = turn;
-    this.#connection = new SqliteConnection(database, patience);
+    this.#connection = connection;
+    this.#queue = queue;
+    this.#isUrgent = isUrgent;
   }
 
   async init(): Promise<void> {}
 
   async acquireConnection(): Promise<DatabaseConnection> {
-    if (this.#inUse) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    this.#inUse = true;
-    if (this.#turnBegan === undefined) {
-      this.#turnBegan = performance.now();
-      setImmediate(() => {
-        this.#turnBegan = undefined;
-      });
-    } else if (performance.now() - this.#turnBegan > this.#turn) await nextTurn();
+    await this.#queue.acquire(this.#isUrgent);
     return this.#connection;
   }
 
@@ -170,9 +194,7 @@ class SqliteDriver implements Driver {
   }
 
   async releaseConnection(): Promise<void> {
-    const next = this.#waiting.shift();
-    this.#inUse = next !== undefined;
-    next?.();
+    this.#queue.release();
   }
 
   async destroy(): Promise<void> {

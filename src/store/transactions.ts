@@ -74,9 +74,11 @@ export class Transactions {
     );
   }
 
-  async write<T>(work: (write: Write) => Promise<T>): Promise<T> {
+  /** With its own `db`, the write joins no group. */
+  async write<T>(work: (write: Write) => Promise<T>, db?: Db): Promise<T> {
     if (this.feed.closed) throw storeClosed();
-    const attempt = this.#groups?.run(work) ?? this.#attempt(work);
+    const attempt =
+      this.#groups && !db ? this.#groups.run(work) : this.#attempt(work, db ?? this.#dialect.db);
     this.#inFlight.add(attempt);
     try {
       return await attempt;
@@ -85,11 +87,11 @@ export class Transactions {
     }
   }
 
-  async #attempt<T>(work: (write: Write) => Promise<T>): Promise<T> {
+  async #attempt<T>(work: (write: Write) => Promise<T>, db: Db): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       const done: { write?: Write } = {};
       try {
-        const result = await this.#dialect.db.transaction().execute(async (tx) => {
+        const result = await db.transaction().execute(async (tx) => {
           const write = this.#begin(tx);
           const value = await work(write);
           await this.#finish([write]);
