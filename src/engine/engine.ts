@@ -4,8 +4,9 @@ import type { Log } from '../base/log.ts';
 import { within } from '../base/within.ts';
 import { Informer, needsReconcile } from './informer.ts';
 import { LeaseKeeper, type LeaseOptions } from './leases.ts';
-import { CLOSE_TIMEOUT } from './limits.ts';
+import { CLOSE_TIMEOUT, RECONCILE_PARALLELISM } from './limits.ts';
 import { type EngineMetrics, newMetrics } from './metrics.ts';
+import { Pacer } from './pacer.ts';
 import type { Reconciler } from './provider.ts';
 import { WorkQueue } from './queue.ts';
 import type { Store } from './store.ts';
@@ -32,6 +33,8 @@ export interface EngineParts {
   readonly wake: (kind: string, uid: string) => void;
 }
 
+type IsGained = (uid: string) => boolean;
+
 /** Connects the informer, leases, work queue and reconcilers. One per process. */
 export class Engine {
   readonly informer: Informer;
@@ -39,17 +42,20 @@ export class Engine {
   readonly metrics: EngineMetrics = newMetrics();
   readonly #options: EngineOptions;
   readonly #queue: WorkQueue;
+  readonly #pacer: Pacer;
   readonly #reconcilers = new Map<string, Reconciler>();
-  readonly #onGained: (() => void)[] = [];
+  readonly #onGained: ((isGained: IsGained) => void)[] = [];
+  readonly #onLoaded: (() => void)[] = [];
   /** Running reconciles by partition. */
   readonly #running: number[] = [];
 
   constructor(options: EngineOptions) {
     this.#options = options;
+    this.#pacer = new Pacer(options.clock);
     this.informer = new Informer(options);
     this.leases = new LeaseKeeper({
       ...options,
-      onGained: (partitions) => this.#gained(partitions),
+      onGained: (partitions, isGained) => this.#gained(partitions, isGained),
       onLost: (partitions) => this.#lost(partitions),
       isBusy: (partition) => (this.#running[partition] ?? 0) > 0,
     });
@@ -70,8 +76,13 @@ export class Engine {
     this.#reconcilers.set(reconciler.kind, reconciler);
   }
 
+  /** Notifies when `open` has filled the cache. */
+  onLoaded(listener: () => void): void {
+    this.#onLoaded.push(listener);
+  }
+
   /** Notifies when leases are acquired, before their objects are queued. */
-  onLeasesGained(listener: () => void): void {
+  onLeasesGained(listener: (isGained: IsGained) => void): void {
     this.#onGained.push(listener);
   }
 
@@ -83,12 +94,18 @@ export class Engine {
       }
     });
     await this.informer.open();
+    for (const listener of this.#onLoaded) listener();
     await this.leases.open();
   }
 
   /** Queues a reconcile, unless another process holds the object's lease. */
   wake(kind: string, uid: string): void {
     if (this.leases.fence(uid) !== null) this.#queue.add(`${kind}/${uid}`);
+  }
+
+  /** Under a backlog, resolves when the caller may plan, because one commit resumes many reconciles at once. Otherwise null. */
+  pace(): Promise<void> | null {
+    return this.#queue.busy > RECONCILE_PARALLELISM ? this.#pacer.nextTurn() : null;
   }
 
   /** Resolves when no reconcile is running or queued. */
@@ -108,9 +125,13 @@ export class Engine {
     const slash = key.indexOf('/');
     const reconciler = this.#reconcilers.get(key.slice(0, slash));
     if (reconciler === undefined) return null;
+    const uid = key.slice(slash + 1);
+    if (this.#pacer.isSpent()) await this.#pacer.nextTurn();
+    // Without this wait, a short lapse would refuse the whole backlog.
+    const renewal = this.leases.untilRenewed(uid);
+    if (renewal) await renewal;
     const barrier = this.#options.barrier?.();
     if (barrier) await barrier;
-    const uid = key.slice(slash + 1);
     const partition = this.leases.partitionOf(uid);
     this.#running[partition] = (this.#running[partition] ?? 0) + 1;
     try {
@@ -120,14 +141,12 @@ export class Engine {
     }
   }
 
-  #gained(partitions: ReadonlySet<number>): void {
+  #gained(partitions: ReadonlySet<number>, isGained: IsGained): void {
     this.#options.log.info('leases acquired', { partitions: partitions.size });
-    for (const listener of this.#onGained) listener();
+    for (const listener of this.#onGained) listener(isGained);
     for (const kind of this.#reconcilers.keys()) {
-      for (const object of this.informer.all(kind)) {
-        if (partitions.has(this.leases.partitionOf(object.metadata.uid)))
-          this.wake(kind, object.metadata.uid);
-      }
+      for (const { metadata } of this.informer.all(kind))
+        if (isGained(metadata.uid)) this.wake(kind, metadata.uid);
     }
   }
 

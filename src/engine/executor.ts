@@ -46,6 +46,8 @@ export interface ExecutorOptions<Desired, State, Observed, Step extends AnyStep,
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: EngineMetrics;
+  /** A round does not start before the returned promise resolves. */
+  readonly pace?: () => Promise<void> | null;
   /** Omit only if no step is disruptive. */
   readonly gate?: Gate;
 }
@@ -119,6 +121,8 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     const later = this.#skipUntil(run);
     if (later !== null) return later;
     for (let round = 0; round < MAX_ROUNDS; round++) {
+      const turn = this.#options.pace?.();
+      if (turn) await turn;
       if (this.#options.leases.fence(uid)?.epoch !== fence.epoch) return null;
       const result = await this.#round(run);
       if (result === GONE) {

@@ -93,26 +93,33 @@ test('a short outage of the store costs nothing', async () => {
   expect(events).toEqual(['one gained 4']);
 });
 
-test('L1 a lease that lapsed briefly is announced again, because requeues were dropped meanwhile', async () => {
+test('L1 a lease that lapsed briefly is announced again, for the objects that were refused meanwhile', async () => {
   const { clock, store, events, keeper } = scene();
   let slow = 0;
   const heartbeat: Store['heartbeat'] = async (...args) => {
     if (slow > 0) await new Promise<void>((resolve) => clock.at(clock.now() + slow, resolve));
     return store.heartbeat(...args);
   };
-  const one = keeper('one', {
-    heartbeat,
-    acquireLeases: store.acquireLeases.bind(store),
-    releaseLeases: () => Promise.resolve(),
-  });
+  const one = keeper(
+    'one',
+    {
+      heartbeat,
+      acquireLeases: store.acquireLeases.bind(store),
+      releaseLeases: () => Promise.resolve(),
+    },
+    { onGained: (_, isGained) => events.push(['x', 'y'].filter(isGained).join()) },
+  );
   await one.open();
+  expect(one.untilRenewed('x')).toBeNull();
   slow = 3 * SECOND;
   await clock.advance(4 * SECOND);
   expect(one.fence('x')).toBeNull();
+  const renewed = one.untilRenewed('y')?.then(() => one.fence('y'));
   slow = 0;
   await clock.advance(1 * SECOND);
   expect(one.fence('x')?.epoch).toBe(1);
-  expect(events).toEqual(['one gained 4', 'one gained 4']);
+  expect(events).toEqual(['x,y', 'x']);
+  expect(await renewed).toMatchObject({ epoch: 1 });
 });
 
 test('a clock that is set back does not make a lease longer', async () => {

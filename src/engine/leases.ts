@@ -2,7 +2,8 @@
  * Objects are partitioned over a few leases, which the control planes share. One heartbeat renews them all.
  * - The holder stops LEASE_MARGIN before expiry, counted on the monotonic clock from before the renewal was sent.
  * - Writes and commands carry the epoch, so late ones are rejected.
- * - Acquiring a lease, or renewing a lapsed one, requeues its partition.
+ * - Acquiring a lease requeues its partition. Renewing a lapsed one requeues only what was refused meanwhile, because in a
+ *   large fleet the work of requeueing everything would cause the next lapse.
  */
 
 import { type Clock, monotonicNow } from '../base/clock.ts';
@@ -29,7 +30,8 @@ export interface LeaseOptions {
   readonly log: Log;
   /** Unique per process and start. */
   readonly holder: string;
-  readonly onGained: (partitions: ReadonlySet<number>) => void;
+  /** `isGained` selects the objects whose work must start again. */
+  readonly onGained: (partitions: ReadonlySet<number>, isGained: (uid: string) => boolean) => void;
   readonly onLost: (partitions: ReadonlySet<number>) => void;
   readonly partitions?: number;
   /** Whether moving the partition would interrupt a reconcile. */
@@ -43,6 +45,8 @@ interface Held {
   readonly fence: Fence;
   /** Monotonic deadline for starting effects. */
   readonly until: Millis;
+  /** The objects that got no fence after the deadline. */
+  readonly refused: Set<string>;
 }
 
 export class LeaseKeeper {
@@ -69,6 +73,7 @@ export class LeaseKeeper {
   #stopped = false;
   #closed = false;
   #renewing: Promise<void> = Promise.resolve();
+  #nextBeat = Promise.withResolvers<void>();
 
   constructor(options: LeaseOptions) {
     this.#options = options;
@@ -89,19 +94,32 @@ export class LeaseKeeper {
   /** Prevents new effects. Leases stay held until `close` so that outcomes can be committed. */
   stop(): void {
     this.#stopped = true;
+    this.#nextBeat.resolve();
   }
 
   /** Null unless the object's lease is held. Check before every effect. */
   fence(uid: string): Fence | null {
     const held = this.#leases.get(this.partitionOf(uid));
-    const good = held !== undefined && !this.#stopped && monotonicNow(this.#options.clock) < held.until;
-    return good ? held.fence : null;
+    if (held === undefined || this.#stopped) return null;
+    if (!this.#hasLapsed(held)) return held.fence;
+    held.refused.add(uid);
+    return null;
+  }
+
+  /** Null unless the object's lease has lapsed. Resolves after the next heartbeat, whether or not it succeeds. */
+  untilRenewed(uid: string): Promise<void> | null {
+    const held = this.#leases.get(this.partitionOf(uid));
+    return held !== undefined && this.#hasLapsed(held) ? this.#nextBeat.promise : null;
+  }
+
+  #hasLapsed({ until }: Held): boolean {
+    return until <= monotonicNow(this.#options.clock);
   }
 
   /** For work that outlasts its effect. */
   holds({ lease, epoch }: Fence): boolean {
     const held = this.#leases.get(this.#names.indexOf(lease));
-    return held?.fence.epoch === epoch && monotonicNow(this.#options.clock) < held.until;
+    return held?.fence.epoch === epoch && !this.#hasLapsed(held);
   }
 
   /** Partitions held now. */
@@ -147,7 +165,9 @@ export class LeaseKeeper {
       const now = error.code === 'StoreRolledBack' ? Infinity : monotonicNow(this.#options.clock);
       this.#drop([...this.#leases].filter(([, held]) => held.until <= now).map(([partition]) => partition));
     }
+    this.#nextBeat.resolve();
     if (this.#closed) return;
+    if (!this.#stopped) this.#nextBeat = Promise.withResolvers();
     this.#options.onHeartbeat?.();
     this.#cancel = clock.at(clock.now() + (this.#release.length > 0 ? 0 : LEASE_RENEW), () => {
       this.#renewing = this.#renew();
@@ -237,14 +257,19 @@ export class LeaseKeeper {
   }
 
   #hold(leases: readonly Lease[], until: Millis): void {
-    const gained = new Set<number>();
+    const gained = new Map<number, (uid: string) => boolean>();
     for (const { name, epoch } of leases) {
       const partition = this.#names.indexOf(name);
-      if ((this.#leases.get(partition)?.until ?? -Infinity) <= monotonicNow(this.#options.clock))
-        gained.add(partition);
-      this.#leases.set(partition, { fence: { lease: name, epoch }, until });
+      const before = this.#leases.get(partition);
+      if (before?.fence.epoch !== epoch) gained.set(partition, () => true);
+      else if (this.#hasLapsed(before)) gained.set(partition, (uid) => before.refused.has(uid));
+      this.#leases.set(partition, { fence: { lease: name, epoch }, until, refused: new Set() });
     }
-    if (gained.size > 0) this.#options.onGained(gained);
+    if (gained.size > 0)
+      this.#options.onGained(
+        new Set(gained.keys()),
+        (uid) => gained.get(this.partitionOf(uid))?.(uid) === true,
+      );
   }
 
   #drop(partitions: readonly number[]): void {

@@ -2,6 +2,8 @@ import { DAY, MINUTE, type Millis, SECOND } from '../base/units.ts';
 
 /** Concurrent reconciles, excluding slow ones. They mostly wait for I/O, so this bounds memory. */
 export const RECONCILE_PARALLELISM = 32;
+/** Reconciles compute for this long before timers and connections get their turn. */
+export const RECONCILE_SLICE: Millis = 10;
 /** A longer reconcile frees its slot and moves its key to the slow lane. */
 export const SLOW_AFTER: Millis = 1 * SECOND;
 /** Concurrent reconciles started from the slow lane. */

@@ -1,5 +1,6 @@
 import { backoff } from '../base/backoff.ts';
 import type { Clock } from '../base/clock.ts';
+import { Fifo } from '../base/fifo.ts';
 import type { Millis } from '../base/units.ts';
 import {
   RECONCILE_PARALLELISM,
@@ -39,7 +40,7 @@ interface Entry {
 export class WorkQueue {
   readonly #options: Required<Omit<QueueOptions, 'onFailure' | 'onReconcile'>> & QueueOptions;
   readonly #entries = new Map<string, Entry>();
-  readonly #lanes: { readonly fast: Entry[]; readonly slow: Entry[] } = { fast: [], slow: [] };
+  readonly #lanes = { fast: new Fifo<Entry>(), slow: new Fifo<Entry>() };
   readonly #schedule: Schedule;
   readonly #idle = new Set<() => void>();
   #running = 0;
@@ -89,8 +90,8 @@ export class WorkQueue {
   close(): Promise<void> {
     this.#closed = true;
     this.#schedule.close();
-    this.#lanes.fast.length = 0;
-    this.#lanes.slow.length = 0;
+    this.#lanes.fast.clear();
+    this.#lanes.slow.clear();
     this.#noticeIdle();
     return this.idle();
   }

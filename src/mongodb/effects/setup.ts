@@ -100,6 +100,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   const operationIndex = new OperationIndex(informer);
   const places = new PlacementIndex();
   const returning = new ReconnectGrace(clock);
+  engine.onLoaded(() => returning.begin());
   const credentials = new Credentials(secrets, options.databaseCas);
   const certificates = new SuppliedCertificates(secrets, credentials, clock, agents);
   const backupIndex = new BackupIndex(informer);
@@ -137,6 +138,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     clock,
     log,
     metrics,
+    pace: () => engine.pace(),
     ...(gate && { gate }),
   });
   engine.add({

@@ -22,6 +22,16 @@ test('agents are expected for ten seconds after a start, and longer while new on
   expect(left()).toBe(14);
 });
 
+test('a slow start does not use up the period', async () => {
+  const clock = new ManualClock();
+  const returning = new ReconnectGrace(clock);
+  await clock.advance(150 * SECOND);
+  returning.begin();
+  await clock.advance(9 * SECOND);
+  returning.heard('a');
+  expect(returning.until - clock.now()).toBe(3 * SECOND);
+});
+
 test('it ends after two minutes, however many come', async () => {
   const clock = new ManualClock();
   const start = clock.now();

@@ -16,12 +16,17 @@ const LONGEST: Millis = 2 * MINUTE;
 export class ReconnectGrace {
   readonly #clock: Clock;
   /** Both are monotonic times, so that setting the clock back does not stall the control plane. */
-  readonly #startedAt: Millis;
-  #until: Millis;
+  #startedAt: Millis = 0;
+  #until: Millis = 0;
   readonly #hosts = new Set<string>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.begin();
+  }
+
+  /** Starts the period again. Loading a large store can take longer than the whole period. */
+  begin(): void {
     this.#startedAt = monotonicNow(this.#clock);
     this.#until = this.#startedAt + FIRST;
   }

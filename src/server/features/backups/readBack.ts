@@ -88,8 +88,9 @@ export class ReadBackScheduler {
       )
         this.#wake(informer.get(databaseKeyOf(change.after)));
     });
-    deps.engine.onLeasesGained(() => {
-      for (const database of informer.all('MongoDB')) this.#wake(database);
+    deps.engine.onLeasesGained((isGained) => {
+      for (const database of informer.all('MongoDB'))
+        if (isGained(database.metadata.uid)) this.#wake(database);
     });
   }
 
