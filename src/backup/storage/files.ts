@@ -186,7 +186,7 @@ export const PARALLEL = 16;
 export async function inBatches<K, T>(keys: readonly K[], action: (key: K) => Promise<T>): Promise<T[]> {
   const results: T[] = [];
   for (let at = 0; at < keys.length; at += PARALLEL)
-    results.push(...(await Promise.all(keys.slice(at, at + PARALLEL).map(action))));
+    results.push(...(await Promise.all(keys.slice(at, at + PARALLEL).map((item) => action(item)))));
   return results;
 }
 

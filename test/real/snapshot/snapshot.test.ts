@@ -12,7 +12,7 @@ import { openStorage } from '../../../src/backup/stored/run.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
-import { applyS3Storage, Backups } from '../../support/backups.ts';
+import { applyS3Storage, Backups, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { resticBuild } from '../../support/restic.ts';
@@ -180,4 +180,10 @@ test('a kept snapshot outlives its database, and takes the repository with it ev
   });
   await backups.delete('second');
   await expect.poll(() => s3.keys()).toEqual([]);
+  await untilStatus<{ usage?: { bytes: number } }>(
+    stack,
+    'backupstorages',
+    'main',
+    ({ usage }) => usage?.bytes === 0,
+  );
 });

@@ -193,6 +193,7 @@ export async function makeRecords() {
   await apply([...MAIN, shop(backedUp())]);
   await snapshot();
   return {
+    informer,
     ...cli,
     key,
     files,

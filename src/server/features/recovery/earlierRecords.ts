@@ -10,7 +10,6 @@ import { storageNamesOf } from '../../../mongodb/effects/protection/backup/catal
 import type { RunningProvider } from '../../../mongodb/effects/setup.ts';
 import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { backupsOn } from '../../objects/backups.ts';
 import { stateOf } from '../../objects/scene.ts';
 import { repeatEvery } from './background.ts';
 import { isRecorded, withoutStorageSecrets } from './recordContent.ts';
@@ -29,9 +28,14 @@ async function cleanStorage(deps: Deps, storage: StoredObject<'BackupStorage'>):
   const setting = `recordsCleaned/${uid}`;
   if ((await store.getSetting(setting)) !== null) return;
   // An imported backup has no finalizer, and its directory may belong to another installation.
-  const own = (await backupsOn(store, storage.metadata)).filter(({ metadata }) =>
-    metadata.finalizers.includes(BACKUP_FINALIZER),
-  );
+  const own = informer
+    .all('Backup')
+    .filter(
+      ({ metadata, status }) =>
+        metadata.namespace === namespace &&
+        status?.storage === name &&
+        metadata.finalizers.includes(BACKUP_FINALIZER),
+    );
   const directories = new Set(own.flatMap(({ status }) => status?.prefix ?? []));
   for (const database of informer.all('MongoDB'))
     if (

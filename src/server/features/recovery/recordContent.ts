@@ -6,10 +6,7 @@ import { editable } from '../../../model/schema/editable.ts';
 import { credentialSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import { databaseCaSecret, NAMED_SECRETS, namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { pathOf } from '../../../mongodb/effects/core/objectIndex.ts';
-import {
-  keySecretsOf,
-  passwordSecretOf,
-} from '../../../mongodb/effects/protection/backup/storage/storages.ts';
+import { allSecretsOf } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import {
   certificateSecret,
   clusterCertificateSecret,
@@ -68,11 +65,13 @@ export async function withoutStorageSecrets(
   const paths = informer
     .all('BackupStorage')
     .filter(({ metadata }) => metadata.namespace === namespace)
-    .flatMap((storage) => [keySecretsOf(storage), passwordSecretOf(storage) ?? []].flat());
-  const forbidden = await Promise.all(paths.map(async (path) => (await secrets.get(path))?.reveal()));
+    .flatMap(allSecretsOf);
+  // One at a time, because the records of many storages are written at once.
+  const forbidden = new Set<string | undefined>();
+  for (const path of new Set(paths)) forbidden.add((await secrets.get(path))?.reveal());
   return Object.fromEntries(
     Object.entries(values).filter(
-      ([key, value]) => !paths.includes(`${NAMED_SECRETS}${namespace}/${key}`) && !forbidden.includes(value),
+      ([key, value]) => !paths.includes(`${NAMED_SECRETS}${namespace}/${key}`) && !forbidden.has(value),
     ),
   );
 }

@@ -1,6 +1,7 @@
 /** Reads and writes the record in a database's directory. The control plane encrypts it, so an agent only moves the file. */
 
 import { decryptWithPassword, encryptWithPassword } from '../../../backup/archive/age.ts';
+import { refused } from '../../../base/error.ts';
 import { type Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { type DatabaseRecord, parseRecord } from '../../../mongodb/plan/protection/recovery/record.ts';
 import type { SnapshotRepository } from '../../../protocol/snapshot.ts';
@@ -9,6 +10,8 @@ export interface RecordPlace extends SnapshotRepository {
   readonly storages: Storages;
   /** The hosts that should reach the storage. */
   readonly hosts: readonly string[];
+  /** Checked just before a write, because a record that is written after the directory's purge would stay forever. */
+  readonly isInUse?: () => boolean;
 }
 
 /** `unreadable`: the file is damaged, or has another password. */
@@ -33,10 +36,11 @@ export const readRecord = async (place: RecordPlace): Promise<StoredRecord> =>
 
 /** Returns the file, as `readRecordFile` would. */
 export async function writeRecord(
-  { storages, storage, password, hosts }: RecordPlace,
+  { storages, storage, password, hosts, isInUse }: RecordPlace,
   record: DatabaseRecord,
 ): Promise<string> {
   const data = (await encryptWithPassword(password.reveal(), JSON.stringify(record))).toString('base64');
+  if (isInUse?.() === false) throw refused('the database no longer has backups there');
   succeeded(await storages.run({ kind: 'record', storage, data }, hosts));
   return data;
 }

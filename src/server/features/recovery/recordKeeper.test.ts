@@ -63,6 +63,40 @@ test('a first backup that succeeds before its record has been read back is repor
   expect(await rig.annotation('record-failure')).toBeUndefined();
 });
 
+test.each(['MongoDB', 'Backup'] as const)('a record is not written once its %s is deleted', async (kind) => {
+  const rig = await makeRecords();
+  const reading = Promise.withResolvers<void>();
+  rig.faults.delay = reading.promise;
+  const changed = rig.apply([NEW_PASSWORD]);
+  await expect.poll(() => rig.faults.waiting).toBe(1);
+  const { store, clock } = rig.api;
+  for (const object of await listAll(store, kind)) {
+    const change = { delete: true as const, ...(kind === 'Backup' && { finalizers: [] }) };
+    await store.update(keyOf(object), change, object.metadata.resourceVersion);
+  }
+  await clock.advance(MINUTE);
+  rig.files.clear();
+  reading.resolve();
+  await changed;
+  expect([...rig.files.keys()]).toEqual([]);
+});
+
+test('a directory is not purged while its record is being written', async () => {
+  const rig = await makeRecords();
+  const { storages } = rig.provider;
+  const [storage, other] = [
+    await storages.resolve('a', 'main', 'one'),
+    await storages.resolve('a', 'main', 'two'),
+  ];
+  const writing = Promise.withResolvers<void>();
+  rig.faults.delay = writing.promise;
+  const written = storages.run({ kind: 'record', storage, data: 'AAAA' }, []);
+  const purges = [storage, other].map((storage) => storages.run({ kind: 'purge', storage }, []));
+  writing.resolve();
+  expect(await Promise.all([written, ...purges])).toMatchObject([{ ok: true }, { ok: false }, { ok: true }]);
+  expect(await storages.run({ kind: 'purge', storage }, [])).toMatchObject({ ok: true });
+});
+
 test("the key of the control plane's CA is never recorded", async () => {
   const rig = await makeRecords();
   rig.authorities.own = rig.ca;
@@ -202,7 +236,7 @@ test("an upgrade keeps the storages' records, lists them for review, and cleans 
     rig.locationOn('team'),
     (await encryptWithPassword('known-password', JSON.stringify(leaking))).toString('base64'),
   );
-  onTestFinished(cleanEarlierRecords({ ...rig.api.deps, provider: rig.provider }));
+  onTestFinished(cleanEarlierRecords({ ...rig.api.deps, informer: rig.informer, provider: rig.provider }));
   await rig.settle(2 * MINUTE);
   await expect.poll(() => rig.record('team'), { timeout: MINUTE / 2 }).toEqual(released);
 });

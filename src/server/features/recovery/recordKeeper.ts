@@ -94,8 +94,9 @@ export class RecordKeeper {
     this.#deps = deps;
     const { engine, provider } = deps;
     engine.informer.onChange((change) => this.#objectChanged(change));
-    engine.onLeasesGained(() => {
-      for (const database of engine.informer.all('MongoDB')) this.#request(database);
+    engine.onLeasesGained((isGained) => {
+      for (const database of engine.informer.all('MongoDB'))
+        if (isGained(database.metadata.uid)) this.#request(database);
     });
     provider.onSecretChange((name) => {
       for (const [uid, entries] of this.#entries)
@@ -228,16 +229,17 @@ export class RecordKeeper {
     const { namespace } = database.metadata;
     const storage = engine.informer.get({ kind: 'BackupStorage', namespace, name });
     const passwordSecret = storage && passwordSecretOf(storage);
-    const backups = backupIndex
-      .backupsNaming(database.metadata)
-      .filter((backup) => isBackupOf(backup, database))
-      .filter(({ status }) => status?.storage === name && STATES_WITH_RECORD.includes(status.state ?? ''));
-    if (storage === null || passwordSecret === null || backups.length === 0) {
+    const backups = (): readonly StoredObject<'Backup'>[] =>
+      backupIndex
+        .backupsNaming(database.metadata)
+        .filter((backup) => isBackupOf(backup, database))
+        .filter(({ status }) => status?.storage === name && STATES_WITH_RECORD.includes(status.state ?? ''));
+    if (storage === null || passwordSecret === null || backups().length === 0) {
       entry.notes = [];
       return true;
     }
     const state = await stateOf(this.#deps, desiredFrom(database));
-    const current = backups.filter(({ status }) => status?.prefix === state.backupPrefix);
+    const current = backups().filter(({ status }) => status?.prefix === state.backupPrefix);
     if (current.length === 0) return true;
     if (storage.status?.phase !== 'Ready') return false;
 
@@ -258,7 +260,10 @@ export class RecordKeeper {
     entry.sources = [...content.sources, passwordSecret];
     const record = { storage: name, ...content.record };
     const target = await storages.resolveIn(storage, state.backupPrefix);
-    const place = { storages, storage: target, password, hosts: storageHosts({ state }) };
+    const isInUse = (): boolean =>
+      engine.informer.byUid(database.metadata.uid, 'MongoDB')?.metadata.deletionTimestamp === null &&
+      backups().some(({ status }) => status?.prefix === state.backupPrefix);
+    const place = { storages, storage: target, password, hosts: storageHosts({ state }), isInUse };
     const hasSnapshots = current.some(
       ({ spec, status }) => spec.type === 'snapshot' && status?.state === 'Succeeded',
     );

@@ -153,6 +153,7 @@ export class UserSecrets {
   readonly #fingerprints = new Map<string, string | null>();
   /** Counts invalidations, so that a value read during one is not cached. */
   #changes = 0;
+  readonly #revisions = new Map<string, number>();
   /** Confirmed owners of connection string secrets. Ownership never changes. */
   readonly #owners = new Set<string>();
   #key: Promise<Secret<string>> | null = null;
@@ -161,13 +162,18 @@ export class UserSecrets {
     this.#secrets = secrets;
   }
 
-  get changes(): number {
-    return this.#changes;
+  /** A number that changes whenever this secret may have. */
+  revisionOf(name: string): number {
+    const revision = this.#revisions.get(name) ?? 0;
+    this.#revisions.set(name, revision);
+    return revision;
   }
 
   /** Invalidates the fingerprints of the secrets with this prefix. */
   changed(name: string): void {
     this.#changes++;
+    for (const known of this.#revisions.keys())
+      if (known.startsWith(name)) this.#revisions.set(known, this.#changes);
     for (const known of this.#fingerprints.keys())
       if (known.startsWith(name)) this.#fingerprints.delete(known);
   }

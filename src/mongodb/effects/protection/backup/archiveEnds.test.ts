@@ -86,6 +86,19 @@ test('an advance causes no reconcile and no write, and every read shows it', asy
   expect((await rig.call('GET', '/api/v1/metrics')).text).toContain(`} ${Date.parse(time) / SECOND}\n`);
 });
 
+test.each([
+  ['users/default/other/password', false],
+  ['clusters/other/keyfile', false],
+  ['users/default/main/password', true],
+  ['users/default/main/', true],
+])('a change of the secret %s causes a plan: %s', async (name, isPlanned) => {
+  const before = await stored();
+  await upload();
+  rig.control.provider.secretChanged(name);
+  for (let i = 0; i < 4; i++) await upload();
+  expect((await stored())?.archive?.savedUntil !== before?.archive?.savedUntil).toBe(isPlanned);
+});
+
 test('the next plan stores exactly what the reads have shown', async () => {
   await upload();
   const shown = [(await get(DATABASE)).status, (await get(BACKUPS)).items[0].status];

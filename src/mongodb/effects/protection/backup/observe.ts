@@ -102,7 +102,7 @@ export function cachedBackupInputs(
   const used = [...names].flatMap((name) => informer.get({ kind: 'BackupStorage', namespace, name }) ?? []);
   return [
     archiveEnds.updateSteady(object, steadyLimit({ desired })),
-    storages.secretChanges,
+    ...used.flatMap((storage) => storages.secretRevisions(storage)),
     ...restores,
     ...backups.map(fingerprintOf),
     ...used.flatMap((storage) => storageInputs(storage, backups)),

@@ -19,7 +19,7 @@ import type { ReconcilerDeps } from './observe.ts';
 import { resultsFor } from './storage/checkResults.ts';
 import { backupActivity, StorageChecks } from './storage/storageChecks.ts';
 import { hostsOf, storageHosts } from './storage/storageHosts.ts';
-import { identityOf, keySecretsOf, passwordSecretOf } from './storage/storages.ts';
+import { allSecretsOf, identityOf } from './storage/storages.ts';
 
 export interface BackupEvents {
   secretChanged(name: string): void;
@@ -71,6 +71,7 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     // A restore that finds missing files changes an annotation.
     const same =
       change.before !== null &&
+      change.after !== null &&
       change.before.status?.state === status.state &&
       equalValues(change.before.metadata.annotations, backup.metadata.annotations);
     if (isUnfinished(status) || same) return;
@@ -107,9 +108,7 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
   });
   return {
     secretChanged: (name) =>
-      recheck((storage) =>
-        [...keySecretsOf(storage), passwordSecretOf(storage)].some((secret) => secret?.startsWith(name)),
-      ),
+      recheck((storage) => allSecretsOf(storage).some((secret) => secret.startsWith(name))),
     hostChanged: (host) => {
       const isConnected = agents.host(host)?.connected === true;
       // An agent that connects may have been upgraded, or its host may have gained or lost a mount.

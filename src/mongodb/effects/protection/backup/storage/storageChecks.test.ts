@@ -59,7 +59,7 @@ function bucket(databases: number, answer: (command: StorageCommand, clock: Manu
   const checks = new StorageChecks(deps as never, () => {});
   const check = (): unknown => checks.reconcile('s3').then((next) => clock.at(next!, check));
   check();
-  return { backups, after: (time: number) => clock.advance(time).then(() => object) };
+  return { backups, check, after: (time: number) => clock.advance(time).then(() => object) };
 }
 
 test('1,000 databases are listed a few at a time within one period, also if some listings hang', async () => {
@@ -87,6 +87,26 @@ test('a failed listing names its cause for its own database, until it succeeds',
   expect(causes(await after(MINUTE))).toEqual([undefined, 'listing them failed: SlowDown']);
   fails = false;
   expect(causes(await after(MINUTE))).toEqual([undefined, undefined]);
+});
+
+test('the size is measured again when a deletion has ended', async () => {
+  let bytes = 300;
+  const { after, backups, check } = bucket(
+    1,
+    ({ kind }) => kind === 'list' && { ok: true, found: [{ prefix: '', backups: [], ranges: [], bytes }] },
+  );
+  const size = async () => {
+    check();
+    return (await after(SECOND)).status?.usage?.bytes;
+  };
+  await after(SECOND);
+  const [kept] = backups as [BackupObject];
+  const metadata = { ...kept.metadata, uid: 'expired', deletionTimestamp: '2027-01-01T00:00:00Z' };
+  backups.push({ ...kept, metadata, status: { ...kept.status!, state: 'Deleting' } });
+  expect(await size()).toBe(300);
+  bytes = 100;
+  backups.pop();
+  expect(await size()).toBe(100);
 });
 
 test('a failing extension keeps its cause, and is repeated less and less often', async () => {

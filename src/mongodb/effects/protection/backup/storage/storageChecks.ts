@@ -1,4 +1,4 @@
-/** Checks that a BackupStorage is writable and still holds its backups: when it changes, after a backup, and periodically. */
+/** Checks that a BackupStorage is writable and still holds its backups: when it changes, after a backup or its deletion, and periodically. */
 
 import { asBelayError } from '../../../../../base/error.ts';
 import { waitingPeriod } from '../../../../../base/periods.ts';
@@ -300,6 +300,11 @@ export class StorageChecks implements Reconciler {
       );
     this.#listings.set(metadata.uid, listings);
     const folders = Map.groupBy([...backups, ...doubtful], folderOf);
+    // A deletion counts as a change when it has ended, because only then has it freed its space.
+    const stored = Map.groupBy(
+      backupsAmong(users).filter(({ status }) => wasCompleted(status ?? {}) || status?.state === 'Deleting'),
+      folderOf,
+    );
     const databases = users.filter(({ kind }) => kind === 'MongoDB');
     const requests = [...folders].map(([folder, sought]) => {
       const activity = sought[0] && backupActivity(informer.get(databaseKeyOf(sought[0])));
@@ -309,7 +314,7 @@ export class StorageChecks implements Reconciler {
         metadata.generation,
         metadata.annotations,
         password,
-        expected.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
+        stored.get(folder)?.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
         candidates.map((backup) => (isUnfinished(backup.status ?? {}) ? now : backup.metadata.uid)),
         activity,
         this.#awaitingLastWrites(expected),

@@ -77,6 +77,10 @@ export function keySecretsOf(storage: StorageObject | BackupStorage): readonly s
       );
 }
 
+/** The credentials of a storage, and its password. */
+export const allSecretsOf = (storage: StorageObject): readonly string[] =>
+  [keySecretsOf(storage), passwordSecretOf(storage) ?? []].flat();
+
 /** Adds the values of `keySecretsOf`. */
 export function withKeys(
   storage: StorageTarget,
@@ -140,6 +144,8 @@ export interface LocalAccess {
   run(command: StorageCommand, timeoutMillis: Millis): Promise<StorageResult>;
 }
 
+type HostResult = StorageResult & { readonly host?: string };
+
 /** Where a resolved folder comes from. */
 interface Origin {
   readonly object: StorageObject;
@@ -162,6 +168,8 @@ export class Storages {
   readonly #reachable = new WeakSet<StorageTarget>();
   readonly #origins = new WeakMap<StorageTarget, Origin>();
   readonly #guard: CommandGuard | undefined;
+  /** The records that are being written. */
+  readonly #recordWrites = new Set<StorageCommand>();
 
   constructor(
     store: Pick<Store, 'get'>,
@@ -227,9 +235,9 @@ export class Storages {
     );
   }
 
-  /** Changes whenever a key or a password may have. */
-  get secretChanges(): number {
-    return this.#secrets.changes;
+  /** These numbers change whenever the storage's keys or password may have. */
+  secretRevisions(storage: StorageObject): readonly number[] {
+    return allSecretsOf(storage).map((name) => this.#secrets.revisionOf(name));
   }
 
   /** Changes with the spec and the keys, and reveals neither. */
@@ -280,7 +288,25 @@ export class Storages {
     wanted: StorageCommand,
     preferred: readonly string[],
     timeoutMillis: Millis = STORAGE_LIMIT,
-  ): Promise<StorageResult & { readonly host?: string }> {
+  ): Promise<HostResult> {
+    const isOnSameFolder = ({ storage }: StorageCommand): boolean =>
+      storageLocation(storage) === storageLocation(wanted.storage);
+    // The record would outlive the purge. A purge that waited here could run after the user has decided to keep the backups.
+    if (wanted.kind === 'purge' && [...this.#recordWrites].some(isOnSameFolder))
+      return {
+        ok: false,
+        code: 'StorageUnavailable',
+        message: "the database's record is still being written",
+      };
+    if (wanted.kind === 'record' && wanted.data !== undefined) this.#recordWrites.add(wanted);
+    return this.#send(wanted, preferred, timeoutMillis).finally(() => this.#recordWrites.delete(wanted));
+  }
+
+  async #send(
+    wanted: StorageCommand,
+    preferred: readonly string[],
+    timeoutMillis: Millis,
+  ): Promise<HostResult> {
     const { storage } = wanted;
     const origin = this.#origins.get(storage);
     const command =
