@@ -184,6 +184,20 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     await expectNoLostWrite(acknowledged, 'busy');
   });
 
+  test('a bucket that gets a measurement before each deletion is moved with all of them', async () => {
+    await fill();
+    const acknowledged: string[] = [];
+    const write = async (): Promise<unknown> => acknowledged.push(...(await writeToEach()));
+    let deletions = 0;
+    beforeCommands(async (sent) => sent['delete']?.endsWith('series') && deletions++ < 30 && write());
+    const job = replacement('hot');
+    job.afterCopy = write;
+    await job.run();
+    vi.restoreAllMocks();
+    await expectNoLostWrite(acknowledged, 'hot');
+    expect(deletions).toBeGreaterThan(30);
+  });
+
   test('a swap that stops after each of its commands is finished by other members, and loses no write', async () => {
     await fill();
     const [seen, acknowledged] = [new Set<string>(), [] as string[]];

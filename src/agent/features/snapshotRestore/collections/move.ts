@@ -1,16 +1,18 @@
 /** Moves documents within the running database, while applications write to it. */
 import { type Db, type Document, MongoServerError } from 'mongodb';
+import { publicName } from '../../../../collections/collectionKind.ts';
 import { rawBatches } from '../../../../collections/cursor.ts';
 import { idOf, idValue } from '../../../../collections/ids.ts';
 import { RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
 import { RawDocument } from '../../../../collections/rawDocument.ts';
 import { insertOf } from '../../../../collections/write.ts';
 import { LOCAL } from '../../../../driver/command.ts';
+import { RecoveryFailure } from '../../../jobs/context.ts';
 import { type Copy, create } from './commands.ts';
 import { find, mayPass, write } from './live.ts';
 
-/** How often a bucket that keeps getting measurements is read again, before it is deleted as it is. */
-const READ_ATTEMPTS = 20;
+/** How often a bucket that keeps changing is read again. It exceeds the 1,000 measurements at which MongoDB closes a bucket by default. */
+const READ_ATTEMPTS = 2_000;
 
 const idIn = (document: Buffer): unknown => idValue(idOf(document));
 
@@ -67,20 +69,18 @@ export async function moveBuckets(
   beforeDelete: (batch: readonly Buffer[]) => Promise<void>,
 ): Promise<void> {
   const { db, name, access } = buckets;
-  const remove = (batch: readonly Buffer[], condition: (bucket: Buffer) => Document): Promise<void> => {
-    const deletes = batch.map((bucket) => ({ q: { _id: idIn(bucket), ...condition(bucket) }, limit: 0 }));
-    return writeAll(db, { delete: name, deletes, ordered: false, ...access });
-  };
   if ((await find(db, into)) === null) await create(db, into, new Map());
-  for await (const batch of batchesOf(buckets)) {
-    await keepAll(db, into, batch);
-    await beforeDelete(batch);
-    await remove(batch, unchanged);
-    // A bucket that has changed since is deleted directly after it is read, and stored afterwards.
-    for (let attempt = 1, changed = batch; changed.length > 0; attempt++) {
-      changed = (await Array.fromAsync(batchesOf(buckets, { _id: { $in: changed.map(idIn) } }))).flat();
-      if (changed.length > 0) await remove(changed, attempt < READ_ATTEMPTS ? unchanged : () => ({}));
-      await keepAll(db, into, changed);
+  for await (const batch of batchesOf(buckets))
+    for (let attempt = 1, left = batch; left.length > 0; attempt++) {
+      if (attempt > READ_ATTEMPTS)
+        throw new RecoveryFailure(
+          'transient',
+          `the time series ${db.databaseName}.${publicName(name)} keeps changing during the swap; pause the writes to it`,
+        );
+      await keepAll(db, into, left);
+      await beforeDelete(left);
+      const deletes = left.map((bucket) => ({ q: { _id: idIn(bucket), ...unchanged(bucket) }, limit: 0 }));
+      await writeAll(db, { delete: name, deletes, ordered: false, ...access });
+      left = (await Array.fromAsync(batchesOf(buckets, { _id: { $in: left.map(idIn) } }))).flat();
     }
-  }
 }
