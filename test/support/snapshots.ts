@@ -49,10 +49,11 @@ export async function suspendRestic(
   stack: Stack,
   argument: string,
   ready = (): boolean => true,
+  owner: Stack | string = stack,
 ): Promise<number> {
   const deadline = Date.now() + stack.patience;
   for (; Date.now() < deadline; await sleep(20)) {
-    const [pid] = resticProcesses(stack, argument);
+    const [pid] = resticProcesses(owner, argument);
     if (pid === undefined) continue;
     while (commandOf(pid).length > 1 && !ready()) await sleep(2);
     kill(pid, 'SIGSTOP');
@@ -96,14 +97,22 @@ export const fillOplog = (database: Database, done: () => Promise<boolean>): Pro
   });
 
 /** Reads a whole repository. Throws unless it is intact. */
-export async function checkRepository(stack: Stack, storage: StorageTarget): Promise<void> {
+export const checkRepository = (stack: Stack, storage: StorageTarget): Promise<void> =>
+  ownRestic(stack, storage, ['check', '--no-lock', '--read-data']);
+
+/** Runs restic as a user would, beside Belay. */
+export async function ownRestic(
+  stack: Stack,
+  storage: StorageTarget,
+  args: readonly string[],
+): Promise<void> {
   const restic = {
     build: await resticBuild(),
     storage,
     password: secret(PASSWORD),
     workDirectory: `${stack.dir}-restic`,
   };
-  await runRestic(restic, ['check', '--no-lock', '--read-data'], {
-    signal: AbortSignal.timeout(stack.patience),
-  }).finally(() => rmSync(restic.workDirectory, { recursive: true, force: true }));
+  await runRestic(restic, args, { signal: AbortSignal.timeout(stack.patience) }).finally(() =>
+    rmSync(restic.workDirectory, { recursive: true, force: true }),
+  );
 }

@@ -4,6 +4,7 @@ import { join, posix } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { SnapshotJob } from '../../protocol/snapshot.ts';
+import { whileProgressing } from '../../system/progress.ts';
 import { inBatches, type StorageFiles } from '../storage/files.ts';
 import { withStorageProgress } from '../storage/open.ts';
 import {
@@ -24,6 +25,8 @@ import { examine, listSuspects, markSalvaged, removeMarks, repositoryKey, type S
 const LOCK_WAIT: Millis = 35 * MINUTE;
 const SHORT_ID_LENGTH = 8;
 const LOCK_RETRY: Millis = 5 * SECOND;
+/** A repair locks the repository several times in a row. */
+const LOCKED_ATTEMPTS = 5;
 /** The time without progress while Belay itself reads the repository. */
 const STALL_LIMIT: Millis = MINUTE;
 
@@ -41,7 +44,8 @@ interface UnlockedRun extends ResticRun {
   readonly onWait?: (message: string) => void;
 }
 
-const PRUNE_WAIT = 'waiting for a prune of the repository; the lock of a killed one expires after 30 minutes';
+const PRUNE_WAIT =
+  'waiting for a prune or repair of the repository; the lock of a killed one expires after 30 minutes';
 /** restic's errors for an index or key file that is damaged, and for data that the index does not list. */
 export const REPAIRABLE = /<(index|key)\/|not found in repository|Unknown blob/;
 
@@ -83,6 +87,28 @@ export async function runUnlocked(
       }
     }
     if (unreadable === undefined) await runRestic(restic, ['unlock'], { signal });
+  }
+}
+
+/**
+ * Runs `work` again after the repair or prune whose lock has failed it. Unlike `runUnlocked`, it waits outside `work`, which may
+ * hold a member's lock or a cursor.
+ */
+export async function repeatIfLocked<T>(
+  restic: Restic,
+  run: UnlockedRun,
+  work: () => Promise<T>,
+): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await work();
+    } catch (error) {
+      if (!hasFailed(error, 'locked') || attempt === LOCKED_ATTEMPTS) throw error;
+    }
+    await whileProgressing(
+      { what: 'the wait for the repository', limit: LOCK_WAIT + STALL_LIMIT, signal: run.signal },
+      ({ signal }) => runUnlocked(restic, ['cat', 'config'], { ...run, signal }),
+    );
   }
 }
 

@@ -15,6 +15,7 @@ import {
   fillOplog,
   LOCKED_PASS,
   lockedMembers,
+  ownRestic,
   SNAPSHOT,
   shrinkOplogs,
   suspendRestic,
@@ -34,6 +35,7 @@ const applyStorage = (fields = {}): Promise<unknown> =>
   stack.apply(documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: root, ...fields }));
 const inRepository = (directory: string): string[] =>
   globSync('*', { cwd: path.join(folder, 'restic', directory) });
+const hasLock = (): boolean => inRepository('locks').some((file) => file.length === 64);
 const packs = (): string[] => globSync(`${folder}/restic/data/*/*`);
 const intact = (): Promise<void> => checkRepository(stack, { type: 'filesystem', path: folder });
 
@@ -140,9 +142,7 @@ test.each([
   ['the agent', 'agent-killed'],
 ])('killing %s during a prune leaves a stale lock, which is removed', async (victim, name) => {
   await stack.server.api.request('DELETE', objectPath('backups', 'default', name));
-  const restic = await suspendRestic(stack, 'prune', () =>
-    inRepository('locks').some((file) => file.length === 64),
-  );
+  const restic = await suspendRestic(stack, 'prune', hasLock);
   if (victim !== 'restic') await stopAgent('SIGKILL');
   kill(restic);
   expect(inRepository('locks')).toHaveLength(1);
@@ -150,6 +150,24 @@ test.each([
   await backups.take(`after-${name}`, SNAPSHOT);
   await backups.gone(name);
   expect(inRepository('locks')).toEqual([]);
+  await intact();
+});
+
+test('a repair between the two passes delays the snapshot, and the member takes writes meanwhile', async () => {
+  await backups.request('delayed', SNAPSHOT);
+  const pass = await suspendRestic(stack, LOCKED_PASS);
+  const repaired = ownRestic(stack, { type: 'filesystem', path: folder }, ['repair', 'index']);
+  const repair = await suspendRestic(stack, 'repair', hasLock, folder);
+  kill(pass, 'SIGCONT');
+  const { message } = await backups.until('delayed', ({ message = '' }) =>
+    /prune|already locked/.test(message),
+  );
+  expect(message).toContain('waiting for a prune or repair');
+  expect(await lockedMembers(database)).toBe(0);
+  await addBlobs(database, 1);
+  kill(repair, 'SIGCONT');
+  await repaired;
+  expect((await backups.finished('delayed')).state).toBe('Succeeded');
   await intact();
 });
 

@@ -9,7 +9,7 @@ import { clusterBreakOf } from '../../../../backup/oplog/breaks.ts';
 import { endSecond } from '../../../../backup/oplog/clusterTime.ts';
 import { type Restic, runRestic } from '../../../../backup/snapshots/cli.ts';
 import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../../backup/snapshots/metadata.ts';
-import { forget } from '../../../../backup/snapshots/repository.ts';
+import { forget, repeatIfLocked } from '../../../../backup/snapshots/repository.ts';
 import { compressed } from '../../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
@@ -90,9 +90,12 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
   await retried(context, () => checkCluster(context));
   const seconds = Math.max(...context.job.parts.map(({ lastWrite }) => lastWrite.seconds)) + 1;
   const capturedAt = Date.now();
+  const run = { signal: context.signal, onWait: context.progress };
   const parts = [];
   for (const part of context.job.parts) {
-    const { id, addedBytes } = await retried(context, () => saveOplog(context, part, seconds));
+    const { id, addedBytes } = await retried(context, () =>
+      repeatIfLocked(context.restic, run, () => saveOplog(context, part, seconds)),
+    );
     parts.push({ ...part, oplogId: id, addedBytes: part.addedBytes + addedBytes });
   }
   context.progress('reading the settings');

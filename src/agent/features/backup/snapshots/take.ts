@@ -12,6 +12,7 @@ import {
   forget,
   hasFailed,
   prepareRepository,
+  repeatIfLocked,
   runUnlocked,
 } from '../../../../backup/snapshots/repository.ts';
 import { archivedText, sampleArchived } from '../../../../backup/storage/coldStorage.ts';
@@ -301,9 +302,15 @@ class Snapshot {
 
   async #copyInTwoPasses(restic: Restic, path: string): Promise<Copy> {
     const began = Date.now();
-    const files = [path, ...exclusionOptions(path)];
     const first = await this.#firstPass(restic, path);
     await markChanged(path, began - TIME_RESOLUTION);
+    return repeatIfLocked(restic, this.#passes.reporting(this.#signal), () =>
+      this.#secondPass(restic, path, first),
+    );
+  }
+
+  async #secondPass(restic: Restic, path: string, first: Pass): Promise<Copy> {
+    const files = [path, ...exclusionOptions(path)];
     const settings = await this.#recordSettings(path);
     await this.#awaitPermission('twoPass');
     const [second, locked] = await this.#underLock(
