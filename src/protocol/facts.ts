@@ -249,6 +249,8 @@ const crashFacts = object({
   osError: object({ code: text, message: text }).exactOptional(),
   /** The limit that ended it. A newer agent may send an unknown name. */
   limit: text.exactOptional(),
+  /** The kernel killed it for lack of memory. Absent for older agents. */
+  outOfMemory: z.literal(true).exactOptional(),
 });
 export type CrashFacts = z.output<typeof crashFacts>;
 

@@ -134,6 +134,9 @@ export const memberStatusSchema = z.strictObject({
   killedAt: timestampText()
     .optional()
     .describe('When the agent last killed this member because it did not shut down in time.'),
+  outOfMemoryAt: timestampText()
+    .optional()
+    .describe("When the kernel killed this member for lack of memory, if that was the member's last crash."),
   lastSeen: timestampText().optional().describe('When the agent last reported this member.'),
 });
 export type MemberStatus = DeepReadonly<z.output<typeof memberStatusSchema>>;

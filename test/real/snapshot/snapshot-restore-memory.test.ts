@@ -28,15 +28,19 @@ let time: string;
 
 const read = (file: string, name: string): number =>
   Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(readFileSync(`${GROUP}/${file}`, 'utf8'))?.[1]);
-const leave = (bytes: number): void =>
-  writeFileSync(`${GROUP}/memory.limit_in_bytes`, String(read('memory.stat', 'total_rss') + bytes));
+/** The kernel refuses a lower limit with EBUSY while it cannot reclaim enough of the page cache. */
+const leave = (bytes: number): Promise<void> =>
+  vi.waitFor(
+    () => writeFileSync(`${GROUP}/memory.limit_in_bytes`, String(read('memory.stat', 'total_rss') + bytes)),
+    { timeout: stack.patience },
+  );
 const restore = (...args: readonly string[]) =>
   stack.belay(['restore', 'create', 'orders', '--time', time, ...args]);
 /** The processes' memory varies, so the limit follows it until the plan is as expected. */
 const plan = (available: number, ...args: readonly string[]) =>
   expect.poll(
     async () => {
-      leave(available);
+      await leave(available);
       const { out, err } = await restore('--plan', ...args);
       return out + err;
     },
@@ -102,9 +106,9 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
     await stack.apply(restoreDocument(db, 'squeezed', { backup: base, pointInTime: time }));
     // The agent polls the memory, so a running job could reach a limit that drops at once before the agent sees it.
     kill(await vi.waitUntil(scratchPid, { timeout: stack.patience, interval: 20 }), 'SIGSTOP');
-    await stack.until(() => {
+    await stack.until(async () => {
       const ended = scratchPid() === undefined;
-      leave(ended ? JOB_MEMORY.small : MEMORY_RESERVE - 2 * MIB);
+      await leave(ended ? JOB_MEMORY.small : MEMORY_RESERVE - 2 * MIB);
       return ended;
     }, 'the agent has ended the temporary mongod');
     expect(await untilRestore(stack, 'squeezed')).toMatchObject({
@@ -120,9 +124,9 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
   test('it ends the restic of a snapshot too', async () => {
     const taking = new Backups(db).take('squeezed', { type: 'snapshot' }).catch(String);
     const pid = await suspendRestic(stack, 'backup');
-    await stack.until(() => {
+    await stack.until(async () => {
       const ended = !resticProcesses(stack).includes(pid);
-      leave(ended ? JOB_MEMORY.small : MEMORY_RESERVE - 2 * MIB);
+      await leave(ended ? JOB_MEMORY.small : MEMORY_RESERVE - 2 * MIB);
       return ended;
     }, 'the agent has ended restic');
     expect(await taking).toContain('restic backup: stopped to protect the running mongod');
@@ -137,7 +141,7 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
   });
 
   test('with less, it is refused, and the way that the message names works', async () => {
-    leave(1024 * MIB);
+    await leave(1024 * MIB);
     await nextBackup(db, Date.parse(time));
     // Each open cursor holds a sorted result in memory, which the member's restart frees.
     const items = client.db('shop').collection('items');
@@ -158,12 +162,14 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
   });
 
   test('a member that the kernel kills for lack of memory is reported as such', async () => {
-    leave(20 * MIB);
+    await leave(20 * MIB);
     const everything = [{ $group: { _id: null, all: { $push: '$text' }, distinct: { $addToSet: '$text' } } }];
-    await expect(client.db('shop').collection('items').aggregate(everything).toArray()).rejects.toThrow();
-    leave(1024 * MIB);
+    // The driver would retry an aggregation, and have the member killed twice.
+    const aggregation = { aggregate: 'items', pipeline: everything, cursor: {} };
+    await expect(client.db('shop').command(aggregation)).rejects.toThrow();
+    await leave(1024 * MIB);
     await expect
       .poll(() => stack.run('events'), { timeout: stack.patience })
-      .toContain('orders-0 ran out of memory and was killed');
+      .toMatch(/MemberOutOfMemory .*orders-0 ran out of memory and was killed/);
   });
 });

@@ -477,7 +477,13 @@ export class Supervisor {
     const verdict = judgeExit(exit, tail, run.confirmed, holder);
     const evidence = crashEvidence(exit, tail, (text) => this.#redact(text));
     const at = clock.now();
-    this.#crash = { at, exitCode: exit.code, signal: exit.signal, ...evidence };
+    this.#crash = {
+      at,
+      exitCode: exit.code,
+      signal: exit.signal,
+      ...evidence,
+      ...(exit.outOfMemory && { outOfMemory: true }),
+    };
     this.#failures = ranWell ? 1 : this.#failures + 1;
     const message = this.#redact(verdict.message);
     if (verdict.rejectsConfig) this.#configError = message;

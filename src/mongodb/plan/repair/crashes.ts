@@ -33,7 +33,12 @@ function nextSeries(input: PlannerInput, view: MemberView): CrashSeries | undefi
   const crash = facts?.crash;
   if (crash !== undefined && crash.at !== known?.lastAt) {
     const isCounted = crash.limit === undefined && !isExitExplained(input, member);
-    return { count: count + Number(isCounted), lastAt: crash.at, seenAt: input.now };
+    return {
+      count: count + Number(isCounted),
+      lastAt: crash.at,
+      seenAt: input.now,
+      ...(crash.outOfMemory && { outOfMemory: true }),
+    };
   }
   const mayBeReportedAgain = facts === null || crash !== undefined;
   return known !== undefined && (count > 0 || mayBeReportedAgain) ? { ...known, count } : undefined;

@@ -40,6 +40,8 @@ export interface CrashSeries {
   readonly lastAt: Millis;
   /** When the control plane first saw that exit. */
   readonly seenAt: Millis;
+  /** The kernel caused that exit for lack of memory. */
+  readonly outOfMemory?: true;
 }
 
 /** The last write that a member is known to have applied in one data directory. */

@@ -2,8 +2,7 @@
 
 import { splitHostPort } from '../../../base/address.ts';
 import { definedFields } from '../../../base/records.ts';
-import type { Millis } from '../../../base/units.ts';
-import { MINUTE } from '../../../base/units.ts';
+import { MINUTE, type Millis } from '../../../base/units.ts';
 import { type HealthProblem, isWritable, type MemberCause } from '../../../model/kinds/health.ts';
 import { isAdoptionAt } from '../core/activity/adoption.ts';
 import { snapshotMembers } from '../core/activity/backup.ts';

@@ -141,6 +141,13 @@ function memberEvents(before: MongoDBStatus | null, after: MongoDBStatus): Event
         reason: 'MemberKilled',
         message: `${member.name} did not shut down in time and was killed`,
       });
+    // The member may have been unhealthy before, or may have restarted between two statuses.
+    if (member.outOfMemoryAt !== undefined && member.outOfMemoryAt !== old?.outOfMemoryAt)
+      events.push({
+        type: 'Warning',
+        reason: 'MemberOutOfMemory',
+        message: faultText('OutOfMemory', [member.name]),
+      });
     // A member being removed is expected to stop.
     if (old === undefined || old.health === member.health || member.stage === 'removing') continue;
     if (member.health === 'healthy')

@@ -4,6 +4,7 @@ import { MINUTE } from '../../../base/units.ts';
 import { type MongoDBStatus, mongodbStatusSchema } from '../../../model/kinds/mongodbStatus.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import { advance } from '../updateState.ts';
+import { eventsFor } from './events.ts';
 
 const clients = [{ address: '10.0.0.7', application: 'importer', connections: 84 }];
 const FULL = {
@@ -48,6 +49,16 @@ test('a crash loop at a limit gets its fix and its log, and no advice to discard
   expect(remedies.map(({ action }) => action)).toEqual(['Manual', 'RestartMembers', 'ReadLogs']);
   expect(remedies[2]?.command).toContain('--since 1970-01-01T00:00:00Z --until 1970-01-01T00:01:01Z');
   expect(problems?.[0]?.details?.crashes).toMatchObject([{ member: 'orders-1', logLines: ['no files'] }]);
+});
+
+test('a kill for lack of memory is one event, although the member is already running again', () => {
+  const crash = { at: 0, exitCode: null, signal: 'SIGKILL', logLines: [] };
+  const [healthy, killed] = [statusWith({}), statusWith({ crash: { ...crash, outOfMemory: true } })];
+  expect(eventsFor(healthy, killed, MINUTE)).toEqual([
+    { type: 'Warning', reason: 'MemberOutOfMemory', message: 'orders-0 ran out of memory and was killed' },
+  ]);
+  expect(eventsFor(killed, killed, MINUTE)).toEqual([]);
+  expect(eventsFor(healthy, statusWith({ crash }), MINUTE)).toEqual([]);
 });
 
 test("a newer agent's limit is ignored, and a near one leaves the database Ready", () => {

@@ -77,6 +77,7 @@ export function memberStatus(
     ...(database === null ? {} : { version: database.binaryVersion }),
     ...startedAt(facts?.process),
     ...(member.killedAt === undefined ? {} : { killedAt: new Date(member.killedAt).toISOString() }),
+    ...(member.crashes?.outOfMemory && { outOfMemoryAt: new Date(member.crashes.lastAt).toISOString() }),
     ...(facts === null ? {} : { configVersion: facts.configVersion }),
     ...(row ? settingsOf(row) : {}),
     ...restrictionStatus(view, all),
