@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import pkg from '../../package.json' with { type: 'json' };
 import type { ProductionFinding, ProductionReport } from '../../src/api/production.ts';
 import { HOUR } from '../../src/base/units.ts';
-import { blocksOf, commandsOf, missingLines } from '../support/markdown.ts';
+import { commandsOf, missingLines } from '../support/markdown.ts';
 import { MONGODB_7 } from '../support/mongodb.ts';
 import { CONTROL, createNetwork, HOSTS, isolated } from '../support/namespaces.ts';
 import { read } from '../support/pages.ts';
@@ -90,19 +90,6 @@ function suite(): void {
     for (let step = 4; step < 11; step++) await follow('db1', step);
     expect(await follow('db1', 11)).toContain('Production check passed');
     expect(receiver.requests).not.toEqual([]);
-  });
-
-  test('the page shows the file of belay init', async () => {
-    const written = (await succeed('db1', 'cat orders.yaml')).replace(
-      /bucket: .*\n.*/,
-      'bucket: shop-backups',
-    );
-    const shown =
-      blocksOf(PAGE)
-        .find(({ language }) => language === 'yaml')
-        ?.lines.join('\n') ?? '';
-    const general = (text: string): string => text.replace(/(version|memory): \S+/g, '$1');
-    expect(general(written)).toBe(general(shown));
   });
 
   test('apt has installed every dependency and recommendation, and knows the suggestions', async () => {

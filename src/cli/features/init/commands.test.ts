@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { type CliRig, makeCli } from '../../../../test/support/cli/rig.ts';
+import { blocksOf } from '../../../../test/support/markdown.ts';
 import { host } from '../../../../test/support/server/rig.ts';
 import { GIB, MINUTE } from '../../../base/units.ts';
 
@@ -22,6 +23,14 @@ async function init(words: string, dir = mkdtempSync(join(cli.dir, 'init-'))) {
   const ran = await cli.belay(['init', ...words.split(' '), '--dir', dir], { stdin: 'id:canary#"\n' });
   return { ...ran, dir, read: (name: string) => readFileSync(join(dir, name), 'utf8') };
 }
+
+// This test comes first, because the next one creates orders, and `belay init` refuses a name that exists.
+test('the production tutorial shows the file that its command writes', async () => {
+  const { read } = await init('orders --bucket shop-backups --credentials-file - --memory 16Gi');
+  const page = readFileSync(join(import.meta.dirname, '../../../../docs/tutorials/production.md'), 'utf8');
+  const shown = blocksOf(page).find(({ language }) => language === 'yaml');
+  expect(read('orders.yaml').trimEnd().split('\n')).toEqual(shown?.lines);
+});
 
 test('the files apply without warnings, and only the private one has secrets', async () => {
   const { out, dir, read } = await init(`orders ${BUCKET} --memory 4Gi`);
