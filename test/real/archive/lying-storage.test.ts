@@ -21,6 +21,7 @@ const proof = { readBackPeriod: '1m' };
 /** For each inserted id, the second of its oplog entry. */
 const ledger: number[] = [];
 const offered = new Set<number>();
+const keptSpares: string[] = [];
 let stack: Stack;
 let s3: TestS3;
 let gateway: Awaited<ReturnType<typeof startLyingGateway>>;
@@ -87,10 +88,12 @@ async function tellEachLie(): Promise<void> {
         : rng.pick([/restic\/data|\.zst/, /restic\/(index|snapshots)|\.json|\.zst/, /restic\/|oplog\//]);
     const affects = (key: string): boolean => files.test(key) && hash(`${SEED} ${lie} ${key}`) % 3 === 0;
     await gateway.lying([lie], affects, async () => {
-      await stack.server.api.request(
-        'DELETE',
-        objectPath('backups', 'default', `spare-${lie.toLowerCase()}`),
-      );
+      const spare = `spare-${lie.toLowerCase()}`;
+      // After the earlier lies, it may be the only snapshot that looks usable.
+      await stack.server.api.request('DELETE', objectPath('backups', 'default', spare)).catch((error) => {
+        expect(error.message).toContain('is the last snapshot');
+        keptSpares.push(spare);
+      });
       await sleep(30 * SECOND);
       await stack.until(() => gateway.told.has(lie), `a wrong answer of the kind ${lie}`);
     });
@@ -112,7 +115,9 @@ test(`every time that was offered is offered again, and restores exactly (seed $
     const isQuiet = !problems.some(({ code }) => /Damaged|Failing|ProofFailed/.test(code));
     return isQuiet && backup?.readBack?.[0]?.suspectFiles === 0 && expected.every((time) => now.has(time));
   });
-  for (const lie of LIES) await backups.gone(`spare-${lie.toLowerCase()}`);
+  const spares = LIES.map((lie) => `spare-${lie.toLowerCase()}`);
+  expect(keptSpares.length).toBeLessThan(spares.length);
+  for (const spare of spares) if (!keptSpares.includes(spare)) await backups.gone(spare);
   for (const time of new Set([expected[0]!, rng.pick(expected), rng.pick(expected), expected.at(-1)!])) {
     const name = `at${time}`;
     const pointInTime = new Date(time).toISOString();

@@ -49,6 +49,8 @@ test.each(Object.entries(SHAPES))(
   async (_, shape) => {
     const stack = await startWithoutPbm();
     onTestFinished(() => stack.stop());
+    // The last recovery replays all earlier histories on each member.
+    stack.patience = 8 * MINUTE;
     const db = await Database.create(stack, 'shop', { ...shape, ...SPEC });
     const isSharded = shape.type === 'ShardedCluster';
     if (isSharded)

@@ -1,5 +1,6 @@
 /** Faults of the other members and of S3 during snapshots of a replica set. The tests build on each other. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { MIB } from '../../../src/base/units.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -93,8 +94,11 @@ test('the lock ends before the member can fall off the oplog', async () => {
 test('the lock continues while the minimum retention keeps the oplog', async () => {
   await database.change({ additionalMongodConfig: { storage: { oplogMinRetentionHours: 1 } } });
   const restic = await lockFor('retained');
-  let writes = 0;
-  await fillOplog(database, async () => writes++ === 110);
+  // Belay ends a lock after two minutes without progress. No-op entries fill the oplog much faster than documents.
+  const note = { appendOplogNote: 1, data: { text: 'x'.repeat(10 * MIB) }, writeConcern: { w: 1 } };
+  await database.withClient(async (client) => {
+    for (let count = 0; count < 110; count++) await client.db('admin').command(note);
+  }, 'clusterAdmin');
   await database.command({ fsync: 1 });
   expect(await lockedMembers(database, { name: source })).toBe(1);
   kill(restic, 'SIGCONT');

@@ -39,6 +39,11 @@ import {
 } from '../../support/snapshotRestores.ts';
 import { applyPassword } from '../../support/snapshots.ts';
 
+/** A proof would take and free disk space while the test measures it. */
+const withoutProofs = (pitr: boolean) => ({
+  backup: { ...(snapshotPolicy('disk', pitr)['backup'] as object), proof: { enabled: false } },
+});
+
 test.skipIf(process.getuid?.() !== 0)(
   'it is refused, and with discard deletes the data only after reading the snapshot',
   async () => {
@@ -55,7 +60,7 @@ test.skipIf(process.getuid?.() !== 0)(
       type: 'Standalone',
       version: MONGODB,
       maintenance: { interruption: 'Allowed' },
-      ...snapshotPolicy('disk', false),
+      ...withoutProofs(false),
     });
     await insert(db, 'shop.orders', range(100));
     await new Backups(db).take('first', { type: 'snapshot' });
@@ -88,7 +93,7 @@ test.skipIf(process.getuid?.() !== 0)(
     // The snapshot's files fit, but the oplog after it does not.
     const restoredAt = Date.now() - SECOND;
     rmSync(`${disk}/filler`);
-    await db.change(snapshotPolicy('disk', true));
+    await db.change(withoutProofs(true));
     const backup = await nextBackup(db, restoredAt);
     await db.withClient(async (client) => {
       const blobs = client.db('shop').collection<{ _id: number; bytes: Buffer }>('blobs');
