@@ -95,9 +95,10 @@ export class OnlineSet {
     return this.client.db('bulk').collection('rows');
   }
 
-  /** Changes every page of the largest collection. */
+  /** Changes every page of the largest collection. It waits for the journals, because `w: 2` alone does not survive a kill of both members. */
   async scatter(): Promise<void> {
-    await this.rows.updateMany({ n: { $mod: [8, 0] } }, { $inc: { version: 1 } }, { writeConcern: { w: 2 } });
+    const writeConcern = { w: 2, journal: true };
+    await this.rows.updateMany({ n: { $mod: [8, 0] } }, { $inc: { version: 1 } }, { writeConcern });
   }
 
   command(index: number, command: Document, db = 'admin'): Promise<Document> {

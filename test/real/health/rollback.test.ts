@@ -48,7 +48,7 @@ async function failOverAfter(...batches: readonly (readonly number[])[]): Promis
   const hosts = (await db.members({ state: 'SECONDARY' })).map(({ hostName = '' }) => hostName);
   await db.withClient(async (client) => {
     const orders = client.db('shop').collection<{ _id: number; item?: string }>('orders');
-    await orders.insertOne({ _id: -batches[0]![0]! }, { writeConcern: { w: 3 } });
+    await orders.insertOne({ _id: -batches[0]![0]! }, { writeConcern: { w: 3, journal: true } });
     await Promise.all(hosts.map((host) => killHost(stack, host)));
     for (const [index, ids] of batches.entries()) {
       if (index > 0) await sleep((TIME_LIMIT_SECONDS + 1.5) * SECOND);
