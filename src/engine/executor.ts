@@ -85,9 +85,10 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     for (const uid of this.#caches.keys()) if (belongs(uid)) this.#drop(uid);
   }
 
-  #drop(uid: string): void {
+  #drop(uid: string): null {
     if (this.#caches.get(uid)?.converged === true) this.#options.metrics.converged--;
     this.#caches.delete(uid);
+    return null;
   }
 
   async reconcile(uid: string): Promise<Millis | null> {
@@ -108,15 +109,14 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
   async #reconcile(uid: string, fence: Fence): Promise<Millis | null> {
     const known = this.#options.informer.byUid(uid);
     const object = known === null ? null : await this.#ensureFinalizer(known);
-    if (object === null) {
-      this.#drop(uid);
-      return null;
-    }
+    if (object === null) return this.#drop(uid);
     const cache = this.#caches.get(uid) ?? (await this.#load(object));
     // A cache entry made after the lease was lost would be stale when the lease returns.
     if (this.#options.leases.fence(uid)?.epoch !== fence.epoch) return null;
     this.#caches.set(uid, cache);
     const run: Reconcile<State, Step> = { uid, fence, cache, object };
+    // An object without a stored state is new, or its deletion has not reached the informer yet.
+    if (cache.saved === null && (await this.#refresh(run)) === GONE) return this.#drop(uid);
     this.#writer.releaseCopies(run);
     const later = this.#skipUntil(run);
     if (later !== null) return later;
@@ -125,10 +125,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
       if (turn) await turn;
       if (this.#options.leases.fence(uid)?.epoch !== fence.epoch) return null;
       const result = await this.#round(run);
-      if (result === GONE) {
-        this.#drop(uid);
-        return null;
-      }
+      if (result === GONE) return this.#drop(uid);
       if (result !== AGAIN) return result.at;
     }
     return this.#options.clock.now();

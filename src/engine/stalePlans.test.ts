@@ -49,6 +49,31 @@ test('S4 S11 a plan is not applied to an object that was recreated under the sam
   expect(order.join()).not.toContain('x');
 });
 
+test('an object that is still in the cache after its deletion is not planned with a new state', async () => {
+  const clock = new ManualClock();
+  const store = openMemoryStore({ clock });
+  const watch = store.watch.bind(store);
+  store.watch = async function* (options) {
+    for await (const event of watch(options)) if (event.type !== 'DELETED') yield event;
+  };
+  const order: string[] = [];
+  const hooks: ToyHooks = {
+    observe: () => void order.push('look'),
+    perform: ({ kind }, effect) => {
+      order.push(kind);
+      effect();
+    },
+  };
+  const { uid } = (await createToy(store, 'a', ['x'])).metadata;
+  const engine = await startToyEngine({ store, clock, world: new ToyWorld(), holder: 'one', hooks });
+  await store.update(toyKey('a'), { delete: true });
+  await settle();
+  engine.wake('Toy', uid);
+  await settle();
+  await engine.close();
+  expect([order.at(-1), await store.loadState(uid)]).toEqual(['forget', null]);
+});
+
 /** An engine whose lease epoch the test can raise, as if the lease was lost and regained unnoticed. */
 async function renewed(boxes: readonly string[], hooks: ToyHooks) {
   const clock = new ManualClock();
