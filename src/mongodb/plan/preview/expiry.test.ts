@@ -26,6 +26,7 @@ test.each([
   ['a window after its successor', backup(4, { schedule: 'daily' }), 19],
   ['a window after the next run', LATER[0]!, 20],
   ["after its copy's window", backup(5, { schedule: '@daily/copy' }, { storage: 'copy' }), 36],
+  ['also on a storage that the database has left', backup(4, { schedule: 'daily' }, { storage: 'old' }), 19],
   ['after the window if it is a base', backup(1, { schedule: '@base' }), 19],
   ['when its schedule has enough newer ones', backup(0, { schedule: 'monthly' }), 59],
   ['by its schedule alone without an archive', backup(4, { schedule: 'dump' }, DUMP), 7],
@@ -34,4 +35,13 @@ test.each([
   ['never if its schedule was removed', backup(4, { schedule: 'gone' }), Infinity],
 ])('a backup expires %s', (_, subject, day) => {
   expect(expectedExpiry(subject, LATER, POLICY, 5.5 * DAY) / DAY).toBe(day);
+});
+
+test.each([
+  ['at the next snapshot', [], 31],
+  ['now if that snapshot exists', [backup(30, { schedule: 'daily' })], 30.5],
+  ['now if that snapshot is running', [{ spec: { schedule: 'daily' }, status: { storage: 'main' } }], 30.5],
+])('a snapshot that has left the window by the clock expires %s', (_, newest, day) => {
+  const subject = backup(1, { schedule: '@base' });
+  expect(expectedExpiry(subject, [...LATER, ...newest], POLICY, 30.5 * DAY) / DAY).toBe(day);
 });

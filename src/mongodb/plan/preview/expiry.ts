@@ -41,7 +41,14 @@ function ownExpiry(
       other.status.continues === undefined &&
       timeOf(other.status.restoreTo) > timeOf(status.restoreTo),
   );
-  const schedules = policy.schedules.filter(({ storage = policy.storage }) => storage === status.storage);
+  const { copies = [], window = Infinity } = policy.continuous ?? {};
+  // The main storage's retention also applies to the storages that the database has left.
+  const copyOf = (name: string | undefined): (typeof copies)[number] | undefined =>
+    copies.find(({ storage }) => storage === name);
+  const copy = copyOf(status.storage);
+  const schedules = policy.schedules.filter(
+    ({ storage = policy.storage }) => storage === (copy ?? policy).storage,
+  );
   const replacedAt = ({ name, cron, keep }: DesiredBackup['schedules'][number]): Millis => {
     let time = now;
     for (let count = later.filter((other) => other.spec.schedule === name).length; count < keep; count++)
@@ -51,16 +58,17 @@ function ownExpiry(
   const own = policy.schedules.find(({ name }) => name === spec.schedule);
   if (own === undefined && !isAutomatic(spec.schedule)) return Infinity;
   if (!status.continuous) return own ? replacedAt(own) : Math.max(now, ...schedules.map(replacedAt));
-  const { copies = [], window = Infinity } = policy.continuous ?? {};
-  // The times between a snapshot and the next one stay restorable for a whole window.
-  const successorAt = Math.min(
-    ...later.flatMap((other) =>
-      other.status?.continuous && other.status.storage === status.storage
-        ? timeOf(other.status.restoreTo)
-        : [],
-    ),
+  const nextRun = Math.min(
     ...schedules.flatMap(({ type, cron }) => (type === 'snapshot' ? nextCronRun(cron, now) : [])),
   );
-  const kept = copies.find(({ storage }) => storage === status.storage)?.window ?? window;
-  return Math.max(own ? replacedAt(own) : now, successorAt + kept);
+  const laterTimes = later.flatMap((other) =>
+    other.status?.continuous && copyOf(other.status.storage) === copy ? timeOf(other.status.restoreTo) : [],
+  );
+  // The times between a snapshot and the next one stay restorable for a whole window.
+  const leavesAt = Math.min(nextRun, ...laterTimes) + (copy?.window ?? window);
+  // Retention does not trust the clock alone, and waits for a snapshot after that time.
+  const isConfirmed =
+    laterTimes.some((time) => time > leavesAt) ||
+    all.some((other) => other.spec.schedule !== undefined && other.status?.finishedAt === undefined);
+  return Math.max(own ? replacedAt(own) : now, leavesAt, isConfirmed ? now : nextRun);
 }
