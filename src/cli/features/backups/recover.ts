@@ -167,7 +167,7 @@ async function report(
           'System users, such as databaseAdmin, have new passwords.',
           trial
             ? `This trial has no backups. To end it, run: ${await endOfTrial(context, name, recovery)}`
-            : `New writes are restorable after the next backup: ${backupReady}`,
+            : `New writes are restorable at the latest after the next backup: ${backupReady}`,
         ]),
   ]);
 }
