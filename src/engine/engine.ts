@@ -3,7 +3,7 @@ import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { within } from '../base/within.ts';
 import { Informer, needsReconcile } from './informer.ts';
-import { LeaseKeeper, type LeaseOptions } from './leases.ts';
+import { type IsGained, LeaseKeeper, type LeaseOptions } from './leases.ts';
 import { CLOSE_TIMEOUT, RECONCILE_PARALLELISM } from './limits.ts';
 import { type EngineMetrics, newMetrics } from './metrics.ts';
 import { Pacer } from './pacer.ts';
@@ -32,8 +32,6 @@ export interface EngineParts {
   /** Queues a reconcile. */
   readonly wake: (kind: string, uid: string) => void;
 }
-
-type IsGained = (uid: string) => boolean;
 
 /** Connects the informer, leases, work queue and reconcilers. One per process. */
 export class Engine {

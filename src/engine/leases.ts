@@ -24,14 +24,16 @@ import {
 } from './limits.ts';
 import type { Fence, HeartbeatReply, Lease, Peer, Store } from './store.ts';
 
+/** Selects the objects whose work must start again. */
+export type IsGained = (uid: string) => boolean;
+
 export interface LeaseOptions {
   readonly store: Pick<Store, 'heartbeat' | 'acquireLeases' | 'releaseLeases'>;
   readonly clock: Clock;
   readonly log: Log;
   /** Unique per process and start. */
   readonly holder: string;
-  /** `isGained` selects the objects whose work must start again. */
-  readonly onGained: (partitions: ReadonlySet<number>, isGained: (uid: string) => boolean) => void;
+  readonly onGained: (partitions: ReadonlySet<number>, isGained: IsGained) => void;
   readonly onLost: (partitions: ReadonlySet<number>) => void;
   readonly partitions?: number;
   /** Whether moving the partition would interrupt a reconcile. */
@@ -257,7 +259,7 @@ export class LeaseKeeper {
   }
 
   #hold(leases: readonly Lease[], until: Millis): void {
-    const gained = new Map<number, (uid: string) => boolean>();
+    const gained = new Map<number, IsGained>();
     for (const { name, epoch } of leases) {
       const partition = this.#names.indexOf(name);
       const before = this.#leases.get(partition);

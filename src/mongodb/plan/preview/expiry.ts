@@ -42,13 +42,12 @@ function ownExpiry(
       timeOf(other.status.restoreTo) > timeOf(status.restoreTo),
   );
   const { copies = [], window = Infinity } = policy.continuous ?? {};
+  const main = { storage: policy.storage, window };
   // The main storage's retention also applies to the storages that the database has left.
-  const copyOf = (name: string | undefined): (typeof copies)[number] | undefined =>
-    copies.find(({ storage }) => storage === name);
-  const copy = copyOf(status.storage);
-  const schedules = policy.schedules.filter(
-    ({ storage = policy.storage }) => storage === (copy ?? policy).storage,
-  );
+  const destinationOf = (name: string | undefined): { readonly storage: string; readonly window: Millis } =>
+    copies.find(({ storage }) => storage === name) ?? main;
+  const destination = destinationOf(status.storage);
+  const schedules = policy.schedules.filter(({ storage = main.storage }) => storage === destination.storage);
   const replacedAt = ({ name, cron, keep }: DesiredBackup['schedules'][number]): Millis => {
     let time = now;
     for (let count = later.filter((other) => other.spec.schedule === name).length; count < keep; count++)
@@ -62,10 +61,12 @@ function ownExpiry(
     ...schedules.flatMap(({ type, cron }) => (type === 'snapshot' ? nextCronRun(cron, now) : [])),
   );
   const laterTimes = later.flatMap((other) =>
-    other.status?.continuous && copyOf(other.status.storage) === copy ? timeOf(other.status.restoreTo) : [],
+    other.status?.continuous && destinationOf(other.status.storage) === destination
+      ? timeOf(other.status.restoreTo)
+      : [],
   );
   // The times between a snapshot and the next one stay restorable for a whole window.
-  const leavesAt = Math.min(nextRun, ...laterTimes) + (copy?.window ?? window);
+  const leavesAt = Math.min(nextRun, ...laterTimes) + destination.window;
   // Retention does not trust the clock alone, and waits for a snapshot after that time.
   const isConfirmed =
     laterTimes.some((time) => time > leavesAt) ||
