@@ -232,13 +232,16 @@ export async function stopTenTimes(daemon: Daemon): Promise<void> {
   await eventually(() => expect(leftovers()).toEqual([]));
   expect(await writer.stop()).toMatchObject({ lost: 0 });
   await stop(daemon, child, ['SIGTERM']);
+  expect(logged(/^(?=.*recovery failed).*the agent was stopped.*/gm)).toEqual([]);
 }
 
-/** How often an agent has connected to its control plane. */
-const connections = (): number =>
+const logged = (pattern: RegExp): readonly string[] =>
   fs
     .globSync(['/run/daemons.log', `${DATA}/belay.log`])
-    .flatMap((log) => fs.readFileSync(log, 'utf8').match(/"connected"/g) ?? []).length;
+    .flatMap((log) => fs.readFileSync(log, 'utf8').match(pattern) ?? []);
+
+/** How often an agent has connected to its control plane. */
+const connections = (): number => logged(/"connected"/g).length;
 
 /** Gives the daemons' user the programs and two volumes. Returns the function that deletes the volumes. */
 export function prepareMachine(): () => void {

@@ -296,7 +296,8 @@ export class Recoveries {
       if (cause instanceof MemoryShortage)
         report = { ...report, outOfMemory: true, fault: isSmall(entry.budget ?? 0) ? 'member' : 'transient' };
       if (cause instanceof SpaceShortage) report = { ...report, replayBytes: cause.replayBytes };
-      log.warn('recovery failed', { request: report.requestId, stage: report.stage, error: message });
+      if (!jobs.signal.aborted)
+        log.warn('recovery failed', { request: report.requestId, stage: report.stage, error: message });
       const { aborted } = abort.signal;
       // Work that was given up may still be running.
       abort.abort();

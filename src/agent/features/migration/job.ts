@@ -86,7 +86,8 @@ export class RunningJob {
       this.#update({ state: 'succeeded' });
     } catch (error) {
       const failure = this.#failureOf(signal.aborted ? signal.reason : error);
-      this.#options.log.warn('migration job ended', { code: failure.code, error: failure.message });
+      if (!stopped.aborted)
+        this.#options.log.warn('migration job ended', { code: failure.code, error: failure.message });
       this.#update({ state: 'failed', failure });
     }
     clearInterval(timer);
