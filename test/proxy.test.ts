@@ -7,7 +7,9 @@ import { type AddressInfo, connect } from 'node:net';
 import { join } from 'node:path';
 import tls from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { s3Files } from '../src/backup/storage/s3.ts';
 import { secret } from '../src/base/secret.ts';
+import { MIB } from '../src/base/units.ts';
 import { mongodbInstaller } from '../src/install/mongodb.ts';
 import { communitySource } from '../src/install/vendor.ts';
 import { proxyFor } from '../src/net/proxy.ts';
@@ -48,6 +50,18 @@ async function behindProxy(name: string, handle: http.RequestListener) {
   onTestFinished(() => tls.setDefaultCACertificates(trusted));
   return ca.caPem;
 }
+
+const bucket = (scheme: string, caPem: string) =>
+  ({
+    type: 's3',
+    endpointUrl: `${scheme}://s3.test`,
+    bucket: 'backups',
+    region: 'r',
+    prefix: '',
+    forcePathStyle: true,
+    caPem,
+    credentials: { accessKeyId: secret('key-id'), secretAccessKey: secret('secret-key') },
+  }) as const;
 
 function directory() {
   const { path, remove } = scratch();
@@ -122,18 +136,23 @@ test.each(['http', 'https'])(
       return response.writeHead(valid ? 200 : 400).end();
     });
     tls.setDefaultCACertificates([]);
-    const credentials = { accessKeyId: secret('key-id'), secretAccessKey: secret('secret-key') };
-    const storage = {
-      type: 's3',
-      endpointUrl: `${scheme}://s3.test`,
-      bucket: 'backups',
-      region: 'r',
-      prefix: '',
-      forcePathStyle: true,
-      caPem,
-      credentials,
-    } as const;
+    const storage = bucket(scheme, caPem);
     expect(await runStorageCommand({ kind: 'check', storage }, 60_000)).toEqual({ ok: true, found: [] });
+  },
+);
+
+test.each(['http', 'https'])(
+  'a large upload to an %s bucket uses the proxy and the private CA',
+  async (scheme) => {
+    let receivedBytes = 0;
+    const caPem = await behindProxy('s3.test', async (request, response) => {
+      receivedBytes = Buffer.concat(await request.toArray()).length;
+      response.end();
+    });
+    tls.setDefaultCACertificates([]);
+    const files = s3Files(bucket(scheme, caPem), new AbortController().signal);
+    await files.write('segment', Buffer.alloc(3 * MIB));
+    expect(receivedBytes).toBe(3 * MIB);
   },
 );
 

@@ -58,6 +58,8 @@ export function s3Client({
     // Many S3-compatible services reject the SDK's default checksums.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
+    // With this header, which it adds from 2 MiB, the SDK would ignore the CA and the proxy below.
+    expectContinueHeader: false,
     requestHandler: {
       httpAgent: proxy,
       httpsAgent: {
