@@ -42,6 +42,7 @@ const ALERTS = {
   ResourceLimit: ['warning', 'ResourceLimit', 0, 'member near or at a limit', 'no member is near a limit'],
   CertificateExpiring: ['warning', 'CertificateExpiring', 0, 'certificate expiring', 'no certificate is near its expiry'],
   CriticalAdvisory: ['warning', 'CriticalAdvisory', 0, 'build with a known fault', 'the build has no critical advisory that is not acknowledged'],
+  UnsafeSetting: ['warning', 'UnsafeSetting', 0, 'unsafe setting from an earlier release', 'no unsafe setting of an earlier release is left'],
   DataAtRisk: ['critical', 'DataAtRisk', 0, 'data at risk', 'no deletion in Kubernetes is pending'],
   DataMissing: ['critical', 'DataMissing', 0, 'data missing', 'the earlier data was restored, or its loss was accepted'],
   OriginalRunning: ['critical', 'OriginalRunning', 0, 'the original is running too', 'the original shows no sign of running'],
