@@ -1,6 +1,6 @@
-/** Compares the public interfaces with those of every release. Additions pass; removals and new requirements fail. */
+/** Compares the public interfaces with those of the previous release. Additions pass; removals and new requirements fail. */
 import { Command } from 'commander';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import {
   AREAS,
   breaks,
@@ -9,37 +9,23 @@ import {
   interfacesOf,
   schemaLines,
 } from './support/interfaces.ts';
-import { RELEASES, type Release } from './support/release.ts';
+import { PREVIOUS_RELEASE } from './support/release.ts';
 import { released } from './support/releaseFixtures.ts';
 import { ROOT } from './support/stack.ts';
 
-/** Differences that break no program, each with its reason. */
-const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
-  '0.1.0': [
-    // Admission applies these defaults: the series resolves to the same pin, and components inherit spec.storage.size.
-    /\.spec\.version defaults to 8\.0\.32-14$/,
-    /\.spec\.(shard|configSrv)\.storage\.size defaults to 10Gi$/,
-  ],
-  // A wildcard matches these names, and also those with a slash.
-  '0.2.0': [/^lost: Ops Manager GET \S*\/groups\/byName\/:name$/],
-  '0.2.0-d9a6a3c': [],
-  '0.3.0': [],
-  '0.4.0': [],
-  '0.5.0': [],
-  '0.6.0': [],
-};
+/** The breaks of this release. Each needs its upgrade step in the changelog. */
+const INTENDED: readonly RegExp[] = [];
 
 let current: Interfaces;
 beforeAll(async () => {
   current = await interfacesOf(`${ROOT}bin/belay`);
 });
 
-describe.each(RELEASES)('a program written for %s', (release) => {
-  test.each(AREAS.filter((area) => area !== 'chart' || release !== '0.1.0'))('finds its %s', (area) => {
-    expect(released(release, area).size).toBeGreaterThan(40);
-    const found = breaks(released(release, area), current[area]);
-    expect(found.filter((line) => !HARMLESS[release].some((pattern) => pattern.test(line)))).toEqual([]);
-  });
+test.each(AREAS)(`a program written for ${PREVIOUS_RELEASE} finds its %s`, (area) => {
+  const before = released(PREVIOUS_RELEASE, area);
+  expect(before.size).toBeGreaterThan(40);
+  const found = breaks(before, current[area]);
+  expect(found.filter((line) => !INTENDED.some((pattern) => pattern.test(line)))).toEqual([]);
 });
 
 test('a removed flag and a new mandatory flag are breaks', () => {

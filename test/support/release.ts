@@ -18,9 +18,12 @@ const COMMITS = {
   '0.4.0': '680548149a293cf4b4cb92cd3c647b7306c60714',
   '0.5.0': '71d2590eca441af4f20dbba5d0a58fd7ad9169bd',
   '0.6.0': '648954b38983828dbe401f308426e3d797229ca3',
+  '0.7.0': '8be3dc302647c57db719d67e5e2fb9b004729ab7',
 };
 export type Release = keyof typeof COMMITS;
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];
+/** The release whose agents and documented interfaces this one works with. */
+export const PREVIOUS_RELEASE: Release = '0.7.0';
 /** The releases that have a Helm chart. */
 export const CHART_RELEASES: readonly Release[] = RELEASES.filter((release) => release !== '0.1.0');
 

@@ -10,7 +10,7 @@ type Area = keyof Interfaces | 'stored';
 const fileOf = (release: Release): string =>
   path.join(import.meta.dirname, '../releases', `${release}.txt.gz`);
 
-export function writeFixture(release: Release, areas: Readonly<Record<Area, ReadonlySet<string>>>): void {
+export function writeFixture(release: Release, areas: Partial<Record<Area, ReadonlySet<string>>>): void {
   const lines = Object.entries(areas).flatMap(([area, items]) =>
     [...items].map((item) => `${area}\t${JSON.stringify(item)}\n`),
   );
