@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { scratch } from '../../test/support/agent/scratch.ts';
 import { token } from '../../test/support/store/bench.ts';
 import { ManualClock } from '../../test/support/store/clock.ts';
+import { insertEarlier } from '../../test/support/store/earlier.ts';
 import { postgresMissing, startPostgres, type TestPostgres } from '../../test/support/store/postgres.ts';
 import { auditRecord } from '../../test/support/store/security-suite.ts';
 import { copyStore } from './copy.ts';
@@ -67,24 +68,31 @@ function migrationTests(urlOf: (name: string) => string): void {
     },
     60_000,
   );
-}
 
-test('a status that a release stored is read with its codes', async () => {
-  const store = await open('sqlite::memory:');
-  const key = { kind: 'Backup', namespace: 'shop', name: 'base' };
-  const { resourceVersion: since } = await store.list({ kind: 'Backup' });
-  await store.create({ ...key, spec: {}, status: { rangeEndReason: 'the database was restored' } });
-  const translated = { status: { rangeEndCode: 'Restored' } };
-  expect(await store.get(key)).toMatchObject(translated);
-  for await (const { object } of store.watch({
-    kinds: ['Backup'],
-    since,
-    signal: AbortSignal.timeout(60_000),
-  })) {
-    expect(object).toMatchObject(translated);
-    break;
-  }
-});
+  test('schema 7 rewrites every page of objects, also in a restored copy, and watchers list again', async () => {
+    const [source, restored] = [urlOf('source6'), urlOf('restored6')];
+    const old = await connect(source);
+    await migrate(old, MIGRATIONS.slice(0, 6));
+    const status = { rangeEndReason: 'the database was restored' };
+    const names = Array.from({ length: 450 }, (_, index) => `backup-${index}`);
+    await insertEarlier(old, [
+      { kind: 'Backup', name: 'current' },
+      ...names.map((name) => ({ kind: 'Backup', name, status })),
+    ]);
+    await copyStore(old, await connect(restored));
+    for (const url of [source, restored]) {
+      const store = await open(url);
+      const { items, resourceVersion } = await store.list({ kind: 'Backup' });
+      const rewritten = items.filter(({ metadata }) => metadata.resourceVersion !== '1');
+      expect(rewritten.map(({ metadata, status }) => [metadata.generation, status])).toEqual(
+        names.map(() => [1, { ...status, rangeEndCode: 'Restored' }]),
+      );
+      expect(resourceVersion).toBe('451');
+      const watch = store.watch({ kinds: ['Backup'], since: '1', signal: AbortSignal.timeout(60_000) });
+      await expect(watch[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code: 'Gone' });
+    }
+  }, 60_000);
+}
 
 describe('SQLite', () => migrationTests((name) => join(directory.path, name)));
 

@@ -1,6 +1,7 @@
 import { sql } from 'kysely';
 import type { ColumnTypes, Dialect, Tx } from './dialect.ts';
 import { storeNewer } from './errors.ts';
+import { rewriteObjects } from './schema7/rewriteObjects.ts';
 
 /** One step of the schema. Steps are only ever added; a released one is never changed. */
 export interface Migration {
@@ -41,6 +42,7 @@ export const MIGRATIONS: readonly Migration[] = [
   { version: 4, what: 'heartbeats of control planes', up: addHeartbeats },
   { version: 5, what: 'incidents and the times of repeated events', up: addIncidents },
   { version: 6, what: 'metric history', up: addMetricBlocks },
+  { version: 7, what: 'objects and states in the form of 0.8.0', up: rewriteObjects },
 ];
 
 async function createEverything(tx: Tx, types: ColumnTypes): Promise<void> {

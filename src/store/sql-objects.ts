@@ -11,7 +11,6 @@ import type {
   ObjectList,
   StoredObject,
 } from '../engine/store.ts';
-import { translateReleased } from '../model/released/texts.ts';
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, conflict, describeKey, notFound } from './errors.ts';
 import { precompiled, rowByKey } from './lookup.ts';
@@ -177,9 +176,7 @@ export async function readChanges(
 }
 
 function decodeChange(type: string | null, json: string | null): ObjectEvent {
-  const object = JSON.parse(json ?? 'null') as StoredObject;
-  const status = translateReleased(object.kind, object.status);
-  return { type: type as ObjectEvent['type'], object: { ...object, status } };
+  return { type: type as ObjectEvent['type'], object: JSON.parse(json ?? 'null') as StoredObject };
 }
 
 function encodeObject(object: StoredObject, version: number): ObjectsTable {
@@ -218,6 +215,6 @@ function decodeObject(row: ObjectsTable): StoredObject {
       finalizers: JSON.parse(row.finalizers) as string[],
     },
     spec: JSON.parse(row.spec),
-    status: translateReleased(row.kind, JSON.parse(row.status)),
+    status: JSON.parse(row.status),
   };
 }

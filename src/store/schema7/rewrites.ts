@@ -1,0 +1,13 @@
+import { addCodes } from './codes.ts';
+import type { Rewrite, Stored } from './stored.ts';
+
+/** Each one receives the result of the one before it. */
+const REWRITES: readonly Rewrite[] = [
+  // The formats of earlier releases.
+  addCodes,
+  // The defaults that 0.8.0 changed.
+];
+
+/** Gives an object of 0.7.0 or earlier its current form, in which it does what it did before. */
+export const toSchema7: Rewrite = (stored: Stored) =>
+  REWRITES.reduce((result, rewrite) => rewrite(result), stored);
