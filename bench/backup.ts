@@ -13,6 +13,7 @@ import { MIB, SECOND } from '../src/base/units.ts';
 import { applyS3Storage, Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
 import { pbmBuild, pbmEnvironment } from '../test/support/pbm.ts';
+import { PBM_SCHEDULES } from '../test/support/pbmSchedules.ts';
 import { restore } from '../test/support/restores.ts';
 import { startS3 } from '../test/support/s3.ts';
 import { kill, lineOf, Stack } from '../test/support/stack.ts';
@@ -50,7 +51,7 @@ export async function run(): Promise<readonly BenchResult[]> {
     const database = await Database.create(stack, 'big', {
       type: 'Standalone',
       version: VERSION,
-      backup: { storage: 'main' },
+      backup: { storage: 'main', schedules: PBM_SCHEDULES },
       additionalMongodConfig: {
         storage: { wiredTiger: { engineConfig: { cacheSizeGB: 1 } } },
         replication: { oplogSizeMB: 990 },

@@ -8,7 +8,9 @@ export const name = 'notifications';
 export const withoutMongodb = true;
 
 const SIZE = Number(process.env['BELAY_BENCH_DATABASES'] ?? 5_000);
-const SPEC = { backup: { storage: 's3', schedules: [{ name: 'nightly', cron: '0 2 * * *' }] } };
+const SPEC = {
+  backup: { storage: 's3', schedules: [{ name: 'nightly', cron: '0 2 * * *', type: 'logical' }] },
+};
 
 /** In milliseconds. */
 async function timed(work: () => Promise<void>): Promise<number> {

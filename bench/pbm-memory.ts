@@ -11,6 +11,7 @@ import { MINUTE } from '../src/base/units.ts';
 import { applyS3Storage } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
 import { pbmBuild, pbmEnvironment } from '../test/support/pbm.ts';
+import { PBM_SCHEDULES } from '../test/support/pbmSchedules.ts';
 import { backUp, ONE_MEMBER, range, restore } from '../test/support/restores.ts';
 import { startS3 } from '../test/support/s3.ts';
 import { commandOf, Stack } from '../test/support/stack.ts';
@@ -67,7 +68,12 @@ export async function* run(): AsyncIterable<BenchResult> {
   try {
     stack.patience = 10 * MINUTE;
     await applyS3Storage(stack, s3, 's3');
-    const spec = { ...ONE_MEMBER, version: VERSION, resources: { memory: '1Gi' }, backup: { storage: 's3' } };
+    const spec = {
+      ...ONE_MEMBER,
+      version: VERSION,
+      resources: { memory: '1Gi' },
+      backup: { storage: 's3', schedules: PBM_SCHEDULES },
+    };
     const db = await Database.create(stack, 'big', spec);
     await db.withClient(async (client) => {
       for (const batch of range(DOCUMENTS / BATCH))

@@ -8,6 +8,7 @@ import { GIB, MIB, MINUTE, type Millis } from '../src/base/units.ts';
 import { cloneReserve } from '../src/protocol/snapshot.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
+import { PBM_SCHEDULES } from '../test/support/pbmSchedules.ts';
 import { startWithPassword } from '../test/support/snapshotRestores.ts';
 import { XfsDisk } from '../test/support/xfs.ts';
 import { VERSION } from './build.part.ts';
@@ -37,7 +38,7 @@ export async function run(): Promise<readonly BenchResult[]> {
       members: 2,
       version: VERSION,
       memberConfig: [{}, { votes: 0, priority: 0 }],
-      backup: { storage: 'disk' },
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES },
       ...MONGOD,
     });
     return await database.withClient(async (client) => {

@@ -9,6 +9,7 @@ import { MIB, MINUTE, type Millis, SECOND } from '../src/base/units.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
 import { dataDirectoryOf } from '../test/support/hosts.ts';
+import { PBM_SCHEDULES } from '../test/support/pbmSchedules.ts';
 import { startWithPassword } from '../test/support/snapshotRestores.ts';
 import { CLONE_PASS, suspendRestic } from '../test/support/snapshots.ts';
 import { kill } from '../test/support/stack.ts';
@@ -31,6 +32,7 @@ type Sample = Readonly<Record<'pause' | 'p99' | 'rate' | 'cpu', number>>;
 
 const policy = (snapshotMethod: string): object => ({
   storage: 'disk',
+  schedules: PBM_SCHEDULES,
   snapshotMethod,
   proof: { enabled: false },
 });

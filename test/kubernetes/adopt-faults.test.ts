@@ -16,6 +16,7 @@ import { until } from '../support/kubernetes/kubectl.ts';
 import { bitnamiSet, type OldSet } from '../support/kubernetes/oldSets.ts';
 import { follow, paste, resource, s3Storage } from '../support/kubernetes/recovery.ts';
 import { NODE_ADDRESS, startVault, type TestVault } from '../support/kubernetes/vault.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
 
@@ -95,10 +96,12 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
     await set.command({ replSetReconfig: { ...config, version: config['version'] + 1 } });
     await status(/ConfigurationConflict/);
     await follow(belay, 'orders', 'ResumeAdoption');
-    await belay.apply(manifest({ backup: { storage: 'main' } }));
+    await belay.apply(manifest({ backup: { storage: 'main', schedules: PBM_SCHEDULES } }));
     expect(JSON.stringify(await status(/"stage":"AwaitingFinish"/))).toContain('MemberDown');
     await belay.phase('mdb/orders', 'Running');
-    await belay.apply(resource('Backup', 'first', { mongodbResourceRef: { name: 'orders' } }));
+    await belay.apply(
+      resource('Backup', 'first', { mongodbResourceRef: { name: 'orders' }, type: 'logical' }),
+    );
     await belay.phase('backups.belay.dev/first', 'Succeeded');
     await expectNoLoss();
   });
@@ -112,7 +115,7 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
     await paste(message.slice(message.lastIndexOf('echo ')));
     await belay.kubectl('wait', 'mdb/orders', '--for=delete', '--timeout=4m');
 
-    await belay.apply(manifest({ backup: { storage: 'main' } }));
+    await belay.apply(manifest({ backup: { storage: 'main', schedules: PBM_SCHEDULES } }));
     expect((await belay.phase('mdb/orders', 'Running')).status).toMatchObject({
       adoption: { stage: 'Finished' },
     });

@@ -6,10 +6,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { resource, s3Keys, s3Storage } from '../support/kubernetes/recovery.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
-const BACKUP = { storage: 'main' };
+const BACKUP = { storage: 'main', schedules: PBM_SCHEDULES };
 let belay: Installation;
 let s3: TestS3;
 
@@ -27,7 +28,7 @@ async function backUpAndRestore(
   const secret = await belay.addUser(name);
   const items = await itemsOf(secret);
   await items.insertOne({ written: 'before' });
-  await belay.apply(resource('Backup', name, { mongodbResourceRef }));
+  await belay.apply(resource('Backup', name, { mongodbResourceRef, type: 'logical' }));
   await belay.phase(`backups.belay.dev/${name}`, 'Succeeded');
   await items.insertOne({ written: 'after' });
   await beforeRestore();

@@ -6,6 +6,7 @@ import { auditedWrites, ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { paste, resource, s3Keys, s3Storage } from '../support/kubernetes/recovery.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const mongodbResourceRef = { name: 'orders' };
@@ -28,10 +29,10 @@ describe.skipIf(ownCluster() === undefined)("the CLI in the control plane's pod"
     await belay.apply(
       s3Keys(s3),
       s3Storage(s3),
-      mongodb('orders', { members: 1, backup: { storage: 'main' } }),
+      mongodb('orders', { members: 1, backup: { storage: 'main', schedules: PBM_SCHEDULES } }),
     );
     await belay.phase('mdb/orders', 'Running');
-    await run('Backup', 'first', {});
+    await run('Backup', 'first', { type: 'logical' });
   });
   afterAll(async () => {
     await belay?.remove();

@@ -9,6 +9,7 @@ import { Installation, mongodb, primaryPod } from '../support/kubernetes/install
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { follow, resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { MONGODB } from '../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 let belay: Installation;
@@ -77,7 +78,10 @@ test.skipIf(ownCluster() === undefined)(
   'a database that returns without its volume says so, and the advice restores it',
   async () => {
     s3 = await startS3({ address: '10.244.0.1' });
-    const single = mongodb('single', { type: 'Standalone', backup: { storage: 'main' } });
+    const single = mongodb('single', {
+      type: 'Standalone',
+      backup: { storage: 'main', schedules: PBM_SCHEDULES },
+    });
     await belay.apply(...snapshotStorage(s3), single);
     await belay.phase('mdb/single', 'Running');
     await belay.apply(

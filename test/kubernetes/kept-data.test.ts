@@ -6,6 +6,7 @@ import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -19,7 +20,10 @@ test.runIf(ownCluster())(
     onTestFinished(() => s3.close());
     const belay = await Installation.create('kept');
     onTestFinished(() => belay.remove());
-    await belay.apply(...snapshotStorage(s3), mongodb('orders', { members: 1, backup: { storage: 'main' } }));
+    await belay.apply(
+      ...snapshotStorage(s3),
+      mongodb('orders', { members: 1, backup: { storage: 'main', schedules: PBM_SCHEDULES } }),
+    );
     await belay.phase('mdb/orders', 'Running');
     const user = await belay.addUser('orders');
     const items = async () => (await belay.connect(user)).db('shop').collection('items');

@@ -17,6 +17,7 @@ import {
   OUTAGE_TIME_LIMIT,
   type Outage,
 } from '../support/outage.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { type Receiver, startReceiver } from '../support/receiver.ts';
 import { range } from '../support/restores.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
@@ -181,7 +182,7 @@ describe.skipIf(ownCluster() === undefined).concurrent(
     test('during a collection restore', async ({ expect }) => {
       s3 = await startS3({ address: NODE_ADDRESS });
       await belay.apply(...snapshotStorage(s3));
-      const db = await create('restoring', { backup: { storage: 'main' } });
+      const db = await create('restoring', { backup: { storage: 'main', schedules: PBM_SCHEDULES } });
       const mongodbResourceRef = { name: db.database };
       const shop = db.client.db('shop');
       const documents = range(2_000).map((n) => ({ n, filler: randomBytes(10_000) }));

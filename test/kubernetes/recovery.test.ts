@@ -16,6 +16,7 @@ import {
   s3Storage,
 } from '../support/kubernetes/recovery.ts';
 import { MONGODB, MONGODB_8 } from '../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -36,7 +37,7 @@ async function pasteRemedy(remedy: Remedy): Promise<string> {
 }
 
 async function backUp(name: string): Promise<string> {
-  await belay.apply(resource('Backup', name, { mongodbResourceRef }));
+  await belay.apply(resource('Backup', name, { mongodbResourceRef, type: 'logical' }));
   return String((await belay.phase(`backups.belay.dev/${name}`, 'Succeeded')).status?.['pbmName']);
 }
 
@@ -49,7 +50,7 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
   beforeAll(async () => {
     s3 = await startS3({ address: NODE_ADDRESS });
     belay = await Installation.create('lost');
-    const backup = { storage: 'main', drill: { memory: '1Gi' } };
+    const backup = { storage: 'main', schedules: PBM_SCHEDULES, drill: { memory: '1Gi' } };
     await belay.apply(s3Keys(s3), s3Storage(s3), mongodb('orders', { members: 1, backup }));
     await belay.phase('mdb/orders', 'Running');
     secret = await belay.addUser('orders');
@@ -179,7 +180,7 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
   test('the remedies that cancel a backup and raise the feature compatibility version can be pasted', async () => {
     await belay.patch('mdb/orders', { spec: { paused: true } });
     await until('the pause', async () => /paused/i.test(await field('mdb/orders', 'message')));
-    await belay.apply(resource('Backup', 'stuck', { mongodbResourceRef }));
+    await belay.apply(resource('Backup', 'stuck', { mongodbResourceRef, type: 'logical' }));
     await until('the backup to be queued', () => field('backups.belay.dev/stuck', 'submittedGeneration'));
     await belay.phase(
       await pasteRemedy({ action: 'CancelBackup', backup: 'stuck', description: '' }),

@@ -6,6 +6,7 @@ import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { CANARY, fillShop, underQueries } from '../support/rehearsals.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
@@ -21,7 +22,7 @@ describe.skipIf(ownCluster() === undefined)('rehearsals in pods', () => {
         members: 1,
         version: MONGODB_7,
         podSpec: { memory: '1Gi' },
-        backup: { storage: 'main' },
+        backup: { storage: 'main', schedules: PBM_SCHEDULES },
       }),
     );
     await belay.phase('mdb/orders', 'Running');

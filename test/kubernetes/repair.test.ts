@@ -15,6 +15,7 @@ import {
   s3Keys,
   s3Storage,
 } from '../support/kubernetes/recovery.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -72,7 +73,11 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
   beforeAll(async () => {
     s3 = await startS3({ address: NODE_ADDRESS });
     belay = await Installation.create('repair');
-    await belay.apply(s3Keys(s3), s3Storage(s3), mongodb('orders', { backup: { storage: 'main' } }));
+    await belay.apply(
+      s3Keys(s3),
+      s3Storage(s3),
+      mongodb('orders', { backup: { storage: 'main', schedules: PBM_SCHEDULES } }),
+    );
     await belay.phase('mdb/orders', 'Running');
     client = await belay.connect(await belay.addUser('orders'));
     items = client.db('shop').collection('items');
@@ -152,7 +157,7 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
 
   test('a restore succeeds with one member dead, one corrupt and one wiped', async () => {
     await write('saved');
-    await belay.apply(resource('Backup', 'nightly', { mongodbResourceRef }));
+    await belay.apply(resource('Backup', 'nightly', { mongodbResourceRef, type: 'logical' }));
     await belay.phase('backups.belay.dev/nightly', 'Succeeded');
     await write('after the backup');
     await corrupt('orders-1');

@@ -10,6 +10,7 @@ import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb, type Resource } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -30,7 +31,12 @@ describe.skipIf(ownCluster() === undefined)('snapshots in pods', () => {
   test('a restore in pods limited to 768Mi kills no serving member', { timeout: 1_200_000 }, async () => {
     const pods = [0, 1, 2].map((i) => `small-${i}`);
     const database = { name: 'small' };
-    await belay.apply(mongodb('small', { podSpec: { memory: '768Mi' }, backup: { storage: 'main' } }));
+    await belay.apply(
+      mongodb('small', {
+        podSpec: { memory: '768Mi' },
+        backup: { storage: 'main', schedules: PBM_SCHEDULES },
+      }),
+    );
     await belay.phase('mdb/small', 'Running');
     const user = await belay.addUser('small');
     const client = await belay.connect(user);
@@ -80,7 +86,10 @@ describe.skipIf(ownCluster() === undefined)('snapshots in pods', () => {
   test('a Restore replaces a collection from an online snapshot, and another one undoes that', async () => {
     const mongodbResourceRef = { name: 'tenants' };
     await belay.apply(
-      mongodb('tenants', { members: 1, backup: { storage: 'main', snapshotMethod: 'Online' } }),
+      mongodb('tenants', {
+        members: 1,
+        backup: { storage: 'main', schedules: PBM_SCHEDULES, snapshotMethod: 'Online' },
+      }),
     );
     await belay.phase('mdb/tenants', 'Running');
     const items = (await belay.connect(await belay.addUser('tenants'))).db('shop').collection('items');

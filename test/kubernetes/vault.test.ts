@@ -17,6 +17,7 @@ import { until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { resource, s3Storage } from '../support/kubernetes/recovery.ts';
 import { NODE_ADDRESS, startVault, type TestVault } from '../support/kubernetes/vault.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3 } from '../support/s3.ts';
 
 let belay: Installation;
@@ -260,9 +261,11 @@ describe.skipIf(ownCluster() === undefined)('B2.13 Vault', () => {
     values.set('storage key', secretAccessKey);
     await vault.put(inVault('s3-keys'), { accessKeyId, secretAccessKey });
     await belay.apply(s3Storage(s3));
-    await belay.patch('mdb/payments', { spec: { backup: { storage: 'main' } } });
+    await belay.patch('mdb/payments', { spec: { backup: { storage: 'main', schedules: PBM_SCHEDULES } } });
     await belay.phase('mdb/payments', 'Running');
-    await belay.apply(resource('Backup', 'main', { mongodbResourceRef: { name: 'payments' } }));
+    await belay.apply(
+      resource('Backup', 'main', { mongodbResourceRef: { name: 'payments' }, type: 'logical' }),
+    );
     const { status } = await belay.phase('backups.belay.dev/main', 'Succeeded');
     expect((await s3.keys()).join()).toContain(status?.['pbmName']);
 
@@ -271,7 +274,17 @@ describe.skipIf(ownCluster() === undefined)('B2.13 Vault', () => {
       belay.kubectl('wait', 'mdb/payments', `--for=${condition}`, '--timeout=4m');
     await vault.seal();
     await untilReason('VaultSealed', 'mdb/payments');
-    await belay.cli('backup', 'create', 'payments', '--name', 'sealed', '-n', belay.namespace);
+    await belay.cli(
+      'backup',
+      'create',
+      'payments',
+      '--type',
+      'logical',
+      '--name',
+      'sealed',
+      '-n',
+      belay.namespace,
+    );
     await untilStatus('jsonpath={.status.backup.lastSuccessful.name}=sealed');
     await untilStatus('condition=BackupReady');
     await vault.unseal();

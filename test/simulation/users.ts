@@ -14,6 +14,7 @@ import {
   OPERATION_TARGET_LABEL,
   USER_FINALIZER,
 } from '../../src/mongodb/effects/core/names.ts';
+import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import type { Edit } from './edits.ts';
 import { clusterNamed, membersOf, objectsOf } from './groundTruth.ts';
 import { BAD_OPTION } from './process.ts';
@@ -240,7 +241,7 @@ function clusterSpec(plan: ClusterPlan): Loose {
     ...(plan.seeds && { initialSync: 'Snapshot' }),
     security: { tls: { mode: plan.tlsMode } },
     ...(plan.hosts === null ? {} : { placement: { hosts: plan.hosts } }),
-    ...(plan.snapshots && { backup: { storage: 'disk' } }),
+    ...(plan.snapshots && { backup: { storage: 'disk', schedules: PBM_SCHEDULES } }),
     maintenance: {
       ...(plan.interruption && { interruption: 'Allowed' }),
       ...(sharded?.maxParallelShards && { maxParallelShards: sharded.maxParallelShards }),

@@ -3,6 +3,7 @@
 import { objectPath } from '../../src/cli/core/connection/client.ts';
 import type { Condition, MongoDBStatus } from '../../src/model/index.ts';
 import { type ProblemCode, problemInfo } from '../../src/model/kinds/problemTable.ts';
+import { windowOf } from '../../src/model/kinds/recoveryWindow.ts';
 import type { BackupStatus } from '../../src/mongodb/plan/protection/backup/types.ts';
 import type { Database, Fields } from './database.ts';
 import type { TestS3 } from './s3.ts';
@@ -76,9 +77,13 @@ export class Backups {
     this.#stack = database.stack;
   }
 
-  request(name: string, spec: Fields = {}): Promise<unknown> {
+  /** Without a type in `spec`, a database without a recovery window gets a logical backup. */
+  async request(name: string, spec: Fields = {}): Promise<unknown> {
+    const mongodbResourceRef = { name: this.#database.name };
+    const database = await this.#stack.object('mongodb', mongodbResourceRef.name);
+    const isLogical = windowOf(database?.spec) === undefined;
     return this.#stack.apply(
-      documentOf('Backup', name, { mongodbResourceRef: { name: this.#database.name }, ...spec }),
+      documentOf('Backup', name, { mongodbResourceRef, ...(isLogical && { type: 'logical' }), ...spec }),
     );
   }
 

@@ -8,13 +8,16 @@ import { applyS3Storage, Backups, documentOf, untilStatus } from './backups.ts';
 import { Database, type Fields } from './database.ts';
 import { MONGODB } from './mongodb.ts';
 import { pbmEnvironment } from './pbm.ts';
+import { PBM_SCHEDULES } from './pbmSchedules.ts';
 import { startS3, type TestS3 } from './s3.ts';
 import { Stack } from './stack.ts';
 
 type RestoreStatus = Partial<NonNullable<Restore['status']>>;
 
 export const ONE_MEMBER = { type: 'ReplicaSet', members: 1, version: MONGODB };
-export const WITH_PITR = { backup: { storage: 's3', pitr: { enabled: true, oplogSpan: '3s' } } };
+export const WITH_PITR = {
+  backup: { storage: 's3', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } },
+};
 export const PITR_ON_DISK = { backup: { ...WITH_PITR.backup, storage: 'disk' } };
 
 export const restoreDocument = (db: Database, name: string, spec: Fields): Fields =>

@@ -3,6 +3,7 @@ import { globSync } from 'node:fs';
 import { Backups, documentOf } from './backups.ts';
 import type { Database, Fields } from './database.ts';
 import { pbmEnvironment, usesArchive } from './pbm.ts';
+import { PBM_SCHEDULES } from './pbmSchedules.ts';
 import { applyPassword, ENCRYPTION } from './snapshots.ts';
 import { Stack } from './stack.ts';
 
@@ -13,7 +14,10 @@ export const snapshotPolicy = (storage: string, pitr: boolean, oplogSpan = '3s')
     ...(usesArchive()
       ? { recoveryWindow: '14d', archiveInterval: '2s' }
       : { pitr: { enabled: pitr, oplogSpan } }),
-    schedules: [{ name: 'rare', cron: '0 0 29 2 *', type: 'snapshot' }],
+    schedules: [
+      { name: 'rare', cron: '0 0 29 2 *', type: 'snapshot' },
+      ...(usesArchive() ? [] : PBM_SCHEDULES),
+    ],
   },
 });
 

@@ -25,7 +25,7 @@ metadata: { name: orders }
 spec:
   type: Standalone
   resources: { memory: 1Gi, cpu: 1500m }
-  backup: { storage: local }
+  backup: { storage: local, schedules: [{ name: rare, cron: 0 0 29 2 *, type: logical }] }
 `;
 
 const scratch = mkdtempSync(path.join(os.tmpdir(), 'belay-systemd-'));
@@ -152,7 +152,7 @@ test('a reboot shuts mongod down cleanly, and the database returns with its limi
 });
 
 test('pbm-agent takes a backup, and sees only its own directory', async () => {
-  await guest.run(`${BELAY} backup create orders --timeout 3m`);
+  await guest.run(`${BELAY} backup create orders --type logical --timeout 3m`);
   expect(await guest.run('ls /srv/backups/default/orders-*')).toContain('.pbm.json');
   expect(await guest.run('ls /proc/$(pidof pbm-agent)/root/srv/backups')).toBe('default');
 });

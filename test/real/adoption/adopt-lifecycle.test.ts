@@ -14,6 +14,7 @@ import { ExternalSet, type ExternalSetOptions } from '../../support/external/rep
 import { MONGODB, MONGODB_6, MONGODB_7 } from '../../support/mongodb.ts';
 import { createNetwork, HOSTS, isolated } from '../../support/namespaces.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { backUp, contents, insert, restore, restoreDocument } from '../../support/restores.ts';
 import type { Stack } from '../../support/stack.ts';
 import { secretOf } from '../../support/suppliedCertificates.ts';
@@ -51,7 +52,7 @@ async function backUpWithSeed(orders: Adoption): Promise<void> {
   const directory = path.join(stack.dir, 'backups');
   mkdirSync(directory);
   await stack.apply(documentOf('BackupStorage', 'files', { type: 'Filesystem', path: directory }));
-  await orders.change({ backup: { storage: 'files' } });
+  await orders.change({ backup: { storage: 'files', schedules: PBM_SCHEDULES } });
   await insert(orders, 'shop.orders', [1]);
   await backUp(orders, 'first');
   const refused = [

@@ -5,11 +5,12 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { kill, LONG, Stack } from '../../support/stack.ts';
 
 vi.setConfig({ testTimeout: 5 * LONG, hookTimeout: 4 * LONG });
 
-const backup = { storage: 'disk', pitr: { enabled: true, oplogSpan: '3s' } };
+const backup = { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } };
 const maintenance = { interruption: 'Allowed' };
 let stack: Stack;
 let folder: string;

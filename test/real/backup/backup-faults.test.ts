@@ -9,6 +9,7 @@ import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/t
 import { applyKeys, applyS3Storage, Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { has, kill, LONG, Stack } from '../../support/stack.ts';
 import { runStorageCommand } from '../../support/storageCommands.ts';
@@ -19,7 +20,7 @@ const SPEC = {
   type: 'ReplicaSet',
   members: 1,
   maintenance: { interruption: 'Allowed' },
-  backup: { storage: 'main' },
+  backup: { storage: 'main', schedules: PBM_SCHEDULES },
 };
 const IN_ORDER = { concurrent: false };
 
@@ -234,7 +235,7 @@ describe.concurrent('schedules:', () => {
 
   test('A11.2 overlapping ones run in turn, and retention moves the point-in-time window', async () => {
     const { backups, database, s3 } = site;
-    const schedules = ['a', 'b'].map((name) => ({ name, cron: '* * * * *', keep: 1 }));
+    const schedules = ['a', 'b'].map((name) => ({ name, cron: '* * * * *', keep: 1, type: 'logical' }));
     await database.change({
       backup: { storage: 'main', schedules, pitr: { enabled: true, oplogSpan: '3s' } },
     });

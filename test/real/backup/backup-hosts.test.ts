@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { ONE_MEMBER } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -21,7 +22,11 @@ beforeAll(async () => {
   stack = await startWithPassword([]);
   await Promise.all(['db1', 'db2'].map((host) => startHost(stack, host)));
   const create = async (name: string, host: string): Promise<Database> => {
-    const spec = { ...ONE_MEMBER, placement: { hosts: [host] }, backup: { storage: 'disk' } };
+    const spec = {
+      ...ONE_MEMBER,
+      placement: { hosts: [host] },
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+    };
     const database = await Database.create(stack, name, spec);
     await new Backups(database).take(`${name}-first`);
     return database;

@@ -8,6 +8,7 @@ import { Backups, documentOf } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, stateOf, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { insert, ONE_MEMBER, range, WITH_PITR } from '../../support/restores.ts';
 import { Stack } from '../../support/stack.ts';
 
@@ -24,16 +25,17 @@ beforeAll(async () => {
   await stack.apply(
     documentOf('BackupStorage', 'local', { type: 'Filesystem', path: join(stack.dir, 'backups') }),
   );
-  db = await Database.create(stack, 'orders', { ...ONE_MEMBER, backup: { storage: 'local' } });
+  db = await Database.create(stack, 'orders', {
+    ...ONE_MEMBER,
+    backup: { storage: 'local', schedules: PBM_SCHEDULES },
+  });
   backups = new Backups(db);
   await insert(db, 'shop.orders', range(20_000));
 });
 afterAll(() => stack?.stop());
 
 test('a database warns until it has a backup', async () => {
-  expect(await stack.run('describe', 'mongodb', 'orders')).toContain(
-    'no usable backup, and none is scheduled',
-  );
+  expect(await stack.run('describe', 'mongodb', 'orders')).toContain('no usable backup');
   const { destination, pbmName } = await backups.take('first');
   await backups.untilDatabase(({ warnings }) => !warnings.join().includes('no usable backup'));
   file = `${destination}/${pbmName}/orders/shop.orders.s2`;

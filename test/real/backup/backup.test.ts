@@ -9,6 +9,7 @@ import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { applyS3Storage, Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { LONG, Stack } from '../../support/stack.ts';
 
@@ -45,7 +46,7 @@ test('A11.2 a storage is checked when it is applied, against its own CA', async 
 
 test('A11.1 A11.8 enabling backups restarts no mongod, and a backup records its source', async () => {
   const before = stack.mongods();
-  await database.change({ backup: { storage: 'main' } });
+  await database.change({ backup: { storage: 'main', schedules: PBM_SCHEDULES } });
   const status = await backups.take('first', { compression: 'gzip' });
   expect(status).toMatchObject({
     phase: 'Ready',
@@ -90,7 +91,9 @@ test("a backup waits while PBM has the member's state from its shutdown", async 
 });
 
 test('A11.2 point-in-time recovery takes its own base, which cannot be deleted, and shows its range', async () => {
-  await database.change({ backup: { storage: 'main', pitr: { enabled: true, oplogSpan: '3s' } } });
+  await database.change({
+    backup: { storage: 'main', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } },
+  });
   const { restorable, lastSuccessful } = await backups.untilSummary(
     (summary) => summary.pitr === 'Running' && summary.restorable.length > 0,
   );

@@ -7,6 +7,7 @@ import { applyS3Storage, Backups, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { untilIdle } from '../../support/idle.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   contents,
@@ -46,7 +47,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
   await insert(db, 'shop.orders', range(50));
   await untilIdle(db);
-  expect(await run('backup create orders --name first')).toMatch(/^backups\/first Succeeded/);
+  expect(await run('backup create orders --type logical --name first')).toMatch(/^backups\/first Succeeded/);
   pointInTime = await timeBetweenMarks(db, 'first');
   files = await s3.keys('default/');
 });
@@ -106,7 +107,10 @@ test('a new installation lists the bucket, imports it and clones to a point in t
 });
 
 test('a cancelled drill, a bad query and a damaged backup all clean up', async () => {
-  db = await Database.create(stack, 'events', { ...ONE_MEMBER, backup: { storage: 'old' } });
+  db = await Database.create(stack, 'events', {
+    ...ONE_MEMBER,
+    backup: { storage: 'old', schedules: PBM_SCHEDULES },
+  });
   await insert(db, 'shop.orders', range(5));
   const { prefix } = await backUp(db, 'doomed');
   const stored = await s3.keys(prefix);
@@ -152,7 +156,7 @@ test('a scheduled drill validates the newest backup, with its time series', asyn
   });
   await backUp(db, 'intact');
   const drill = { cron: '* * * * *', query: { collection: 'shop.orders', minCount: 5 } };
-  await db.apply({ backup: { storage: 'old', drill } });
+  await db.apply({ backup: { storage: 'old', schedules: PBM_SCHEDULES, drill } });
   const { drills } = await new Backups(db).untilDatabase((status) => status.drills?.lastProven !== undefined);
   expect(await untilDrill(String(drills?.lastProven?.name), () => false)).toMatchObject({
     state: 'Succeeded',

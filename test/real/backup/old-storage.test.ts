@@ -14,6 +14,7 @@ import {
   startCountingProxy,
 } from '../../support/oldStorage.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   contents,
@@ -31,7 +32,7 @@ import { Stack } from '../../support/stack.ts';
 type StorageStatus = NonNullable<BackupStorage['status']>;
 
 const SPEC = { ...ONE_MEMBER, version: MONGODB_7 };
-const WITHOUT_PITR = { backup: { storage: 's3', pitr: { enabled: false } } };
+const WITHOUT_PITR = { backup: { storage: 's3', schedules: PBM_SCHEDULES, pitr: { enabled: false } } };
 let stack: Stack;
 let s3: TestS3;
 let proxy: CountingProxy;

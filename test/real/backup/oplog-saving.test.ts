@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   contents,
   insert,
@@ -28,7 +29,7 @@ let mount: string | undefined;
 
 beforeAll(async () => {
   stack = await startWithDisk();
-  const backup = { storage: 'disk', pitr: { enabled: true, oplogSpan: '1h' } };
+  const backup = { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '1h' } };
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, members: 3, backup });
   backups = new Backups(db);
   base = (await backups.untilSummary(({ pitr }) => pitr === 'Running')).lastSuccessful!.name;

@@ -9,6 +9,7 @@ import { Backups, documentOf, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killHost } from '../../support/hosts.ts';
 import { canMount, Mounts } from '../../support/mounts.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { contents, insert, ONE_MEMBER, restore, timeBetweenMarks } from '../../support/restores.ts';
 import { nextBackup, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -40,7 +41,11 @@ describe.runIf(canMount())('three members', () => {
   beforeAll(() =>
     start(
       { db3: false, db1: true, db2: true },
-      { ...ONE_MEMBER, members: 3, backup: { storage: 'disk', pitr: { enabled: true, oplogSpan: '3s' } } },
+      {
+        ...ONE_MEMBER,
+        members: 3,
+        backup: { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } },
+      },
     ),
   );
   afterAll(() => stack?.stop());
@@ -79,7 +84,11 @@ describe.runIf(canMount())('one member and a spare host without the mount', () =
   beforeAll(async () => {
     await start(
       { db1: true },
-      { ...ONE_MEMBER, maintenance: { interruption: 'Allowed' }, backup: { storage: 'disk' } },
+      {
+        ...ONE_MEMBER,
+        maintenance: { interruption: 'Allowed' },
+        backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+      },
     );
     await mounts.startHost('db2', { mounted: false });
     await insert(database, 'shop.orders', [1, 2]);

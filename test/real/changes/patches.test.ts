@@ -13,6 +13,7 @@ import { inlineCatalog } from '../../support/catalog.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { killChild } from '../../support/hosts.ts';
 import { MONGODB_6, MONGODB_6_EARLIER, MONGODB_DIR } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { resticEnvironment } from '../../support/restic.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
@@ -146,7 +147,10 @@ test('a build that cannot open a collation is given up before any restart', { ti
 test('a release waits for a restorable backup, and then for the window', { timeout: LIMIT }, async () => {
   const path = `${stack.dir}/backups`;
   await stack.apply(documentOf('BackupStorage', 'disk', { type: 'Filesystem', path, ...ENCRYPTION }));
-  await db.change({ ...automatic(Date.now() + 12 * HOUR), backup: { storage: 'disk' } });
+  await db.change({
+    ...automatic(Date.now() + 12 * HOUR),
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+  });
   await stack.run('retry-patch', 'orders');
   await untilPatch('Waiting', 'needs a restorable backup');
   await db.apply(windowPolicy());

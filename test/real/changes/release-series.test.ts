@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { MONGODB_8, MONGODB_8_3 } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   contents,
@@ -47,7 +48,7 @@ test('a new 8.3 database is backed up and restored, with a warning about its PBM
   db = await Database.create(stack, 'fresh', {
     ...ONE_MEMBER,
     version: MONGODB_8_3,
-    backup: { storage: 's3' },
+    backup: { storage: 's3', schedules: PBM_SCHEDULES },
   });
   await insert(db, 'shop.items', [1]);
   await backUp(db, 'first');

@@ -23,14 +23,14 @@ await createMongoDb({
     apiVersion,
     kind: 'MongoDB',
     metadata: { name },
-    spec: { type: 'ReplicaSet', members: 1, version: '${MONGODB_7}', backup: { storage: 'disk' } },
+    spec: { type: 'ReplicaSet', members: 1, version: '${MONGODB_7}', backup: { storage: 'disk', schedules: [] } },
   },
 });
 while ((await readMongoDb({ path: { ns, name } })).data?.status?.phase !== 'Ready') await pause();
 
 await createBackup({
   path: { ns },
-  body: { apiVersion, kind: 'Backup', metadata: { name: 'first' }, spec: { mongodbResourceRef: { name } } },
+  body: { apiVersion, kind: 'Backup', metadata: { name: 'first' }, spec: { mongodbResourceRef: { name }, type: 'logical' } },
 });
 while (!(await readBackup({ path: { ns, name: 'first' } })).data?.status?.finishedAt) await pause();
 

@@ -54,7 +54,7 @@ test('B1.3 a backup and oplog slices reach the converted storage', async () => {
     apiVersion: 'belay.dev/v1',
     kind: 'Backup',
     metadata: { name: 'first' },
-    spec: { mongodbResourceRef: { name: 'ledger' } },
+    spec: { mongodbResourceRef: { name: 'ledger' }, type: 'logical' },
   });
   const files = (): string => readdirSync(backups, { recursive: true }).join('\n');
   await stack.until(() => /pbmPitr.*oplog/.test(files()), files);

@@ -6,6 +6,7 @@ import { Backups } from '../../support/backups.ts';
 import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { CANARY, fillShop, jobDirectories, underQueries } from '../../support/rehearsals.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import { SNAPSHOT } from '../../support/snapshots.ts';
@@ -28,7 +29,7 @@ beforeAll(async () => {
     version: MONGODB_7,
     maintenance: { interruption: 'Allowed' },
     additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 1 } },
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   client = await stack.connect('orders', 'orders-app');
   await fillShop(client.db('shop'));

@@ -15,6 +15,7 @@ import { processesOn, startHost } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { startOidcProvider } from '../../support/oidc.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { kill, PATIENCE, Stack } from '../../support/stack.ts';
 
 const MARKUP = '<img id=injected src=x>';
@@ -205,7 +206,9 @@ test('backups are configured and one is taken', async () => {
   await page.getByLabel('Directory').fill(directory);
   await button('Create storage').click();
   await sees(directory);
-  await editYaml({ backup: { storage: 'shared', pitr: { enabled: true, oplogSpan: '3s' } } });
+  await editYaml({
+    backup: { storage: 'shared', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } },
+  });
   await sees('metadata.labels.team', region('Plan'));
   await button('Apply plan').click();
   await sees('Change orders');

@@ -16,6 +16,7 @@ import { commandsOf, missingLines } from '../../support/markdown.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { DISASTER_RECOVERY, expectCommandsToRun, installation, read } from '../../support/pages.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { ONE_MEMBER } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
@@ -74,7 +75,7 @@ test('every other command of the page repairs its symptom, and is what the statu
     type: 'ReplicaSet',
     members: 3,
     version: MONGODB_8,
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   const withWrites = <T>(work: (writes: Collection) => Promise<T>): Promise<T> =>
     orders.withClient((client) => work(client.db('live').collection('writes', { writeConcern: { w: 3 } })));

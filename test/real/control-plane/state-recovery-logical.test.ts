@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   contents,
@@ -22,7 +23,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'shop', {
     ...ONE_MEMBER,
     version: MONGODB_7,
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   await insert(db, 'shop.marks', [1]);
   await backUp(db, 'first');

@@ -8,6 +8,7 @@ import type { Sample } from '../../../src/protocol/monitor.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { type Prometheus, packaged, promtool, startPrometheus } from '../../support/prometheus.ts';
 import { kill, LONG, Stack } from '../../support/stack.ts';
 
@@ -49,7 +50,7 @@ beforeAll(async () => {
   database = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 1,
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
     additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: -1 } },
   });
 });

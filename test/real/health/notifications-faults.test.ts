@@ -80,7 +80,7 @@ test('a failed drill is reported, and its remedy resolves it', { timeout: 3 * LO
   const receiver = await addReceiver(stack);
   const orders = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
   await insert(orders, 'shop.orders', range(5));
-  await stack.run('backup', 'create', 'orders');
+  await stack.run('backup', 'create', 'orders', '--type', 'logical');
   await stack.belay(['backup', 'drill', 'orders', '--collection', 'shop.orders', '--min-count', '1000']);
   await stack.until(() => receiver.requests.length > 0, 'a notification');
   const [alert] = receiver.requests[0]!.body.alerts;

@@ -21,6 +21,7 @@ import { killChild } from '../../support/hosts.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { isolated, onHost } from '../../support/namespaces.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { commandOf, type Stack } from '../../support/stack.ts';
 
 const [PUBLIC] = publicIps('db1');
@@ -96,9 +97,9 @@ isolated('a cloud host with one address', import.meta.filename, () => {
       }),
     );
     await stack.run('apply', '-f', file);
-    const backup = { storage: 'local' };
+    const backup = { storage: 'local', schedules: PBM_SCHEDULES };
     await orders.change({ backup });
-    await stack.run('backup', 'create', 'orders', '--name', 'first', '--timeout', '2m');
+    await stack.run('backup', 'create', 'orders', '--type', 'logical', '--name', 'first', '--timeout', '2m');
     await Database.create(stack, 'copy', {
       type: 'Standalone',
       version: MONGODB_8,

@@ -9,6 +9,7 @@ import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { isolated } from '../../support/namespaces.ts';
 import { pbmBuild } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installWeed, startS3 } from '../../support/s3.ts';
 import { ROOT } from '../../support/stack.ts';
 import { useZerops } from '../../support/zerops/site.ts';
@@ -71,7 +72,7 @@ isolated('recovery on Zerops', import.meta.filename, () => {
     const s3 = await startS3({ address: '192.0.2.1' });
     onTestFinished(() => s3.close());
     await applyS3Storage(stack, s3, 'bucket');
-    await database.change({ backup: { storage: 'bucket' } });
+    await database.change({ backup: { storage: 'bucket', schedules: PBM_SCHEDULES } });
     await new Backups(database).take('first');
     await stack.apply(documentOf('RestoreDrill', 'drill', { mongodbResourceRef: { name: 'orders' } }));
     const status = await untilStatus<{ finishedAt?: string }>(

@@ -9,6 +9,7 @@ import { Database } from '../../support/database.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { isolated } from '../../support/namespaces.ts';
 import { pbmBuild } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installWeed, startS3, type TestS3 } from '../../support/s3.ts';
 import { useZerops } from '../../support/zerops/site.ts';
 
@@ -136,7 +137,7 @@ isolated('a database on Zerops', import.meta.filename, () => {
     expect(names()).toHaveLength(3);
     s3 = await startS3({ address: '192.0.2.1' });
     await applyS3Storage(site.stack, s3, 'bucket');
-    await database.change({ backup: { storage: 'bucket' } });
+    await database.change({ backup: { storage: 'bucket', schedules: PBM_SCHEDULES } });
     const { pbmName } = await new Backups(database).take('first');
     expect((await s3.keys()).join()).toContain(`${pbmName}/orders/live.writes`);
   });

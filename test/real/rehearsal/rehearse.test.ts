@@ -8,6 +8,7 @@ import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { crashControlPlane, killChild, killHost, startHost } from '../../support/hosts.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   CANARY,
   filesWithCanary,
@@ -48,7 +49,7 @@ beforeAll(async () => {
       storage: { directoryPerDB: true, wiredTiger: { collectionConfig: { blockCompressor: 'none' } } },
       setParameter: { allowDiskUseByDefault: false },
     },
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   client = await stack.connect('orders', 'orders-app');
   shop = client.db('shop');

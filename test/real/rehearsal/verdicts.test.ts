@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { CANARY, rehearsalStatus } from '../../support/rehearsals.ts';
 import { ONE_MEMBER } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
@@ -27,7 +28,7 @@ beforeAll(async () => {
     ...ONE_MEMBER,
     version: MONGODB_7,
     maintenance: { interruption: 'Allowed' },
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   client = await stack.connect('orders', 'orders-app');
   shop = client.db('shop');

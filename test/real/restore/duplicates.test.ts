@@ -17,6 +17,7 @@ import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { startCountingProxy } from '../../support/oldStorage.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installRelease } from '../../support/release.ts';
 import { range } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
@@ -101,7 +102,7 @@ beforeAll(async () => {
     configServerCount: 1,
     mongosCount: 1,
     maintenance: { interruption: 'Allowed' },
-    backup: { storage: 's3' },
+    backup: { storage: 's3', schedules: PBM_SCHEDULES },
   });
   await db.withClient(fill, 'backup');
   expected = await stateOf(db);

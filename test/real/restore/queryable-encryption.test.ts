@@ -6,6 +6,7 @@ import { Backups, documentOf } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { ONE_MEMBER, restore } from '../../support/restores.ts';
 import { nextBackup, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -29,7 +30,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'clinic', {
     ...ONE_MEMBER,
     maintenance: { interruption: 'Allowed' },
-    backup: { storage: 'plain', pitr: { enabled: true, oplogSpan: '3s' } },
+    backup: { storage: 'plain', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } },
   });
 });
 afterAll(() => stack?.stop());

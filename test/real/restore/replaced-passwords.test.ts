@@ -7,6 +7,7 @@ import { Backups, documentOf } from '../../support/backups.ts';
 import { withDeployment } from '../../support/comparison/deployment.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { writePhysicalBackup } from '../../support/physicalBackup.ts';
 import { backUp, contents, insert, restore } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
@@ -64,7 +65,7 @@ beforeAll(async () => {
     members: 3,
     version,
     security: { tls: { mode: 'disabled' } },
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   ports = (await db.members()).map(({ port }) => port!);
   await setPassword('first-password');

@@ -6,6 +6,7 @@ import { MIB, SECOND } from '../../../src/base/units.ts';
 import { Backups } from '../../support/backups.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { ONE_MEMBER, restore, startWithStorage } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -50,7 +51,7 @@ async function baseBackup(previous?: string): Promise<string> {
 
 beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
-  const backup = { storage: 's3', pitr: { enabled: true, oplogSpan: '1s' } };
+  const backup = { storage: 's3', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '1s' } };
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, backup });
   backups = new Backups(db);
 });

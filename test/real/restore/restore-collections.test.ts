@@ -5,6 +5,7 @@ import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   ONE_MEMBER,
@@ -42,7 +43,7 @@ beforeAll(async () => {
     version: MONGODB_7,
     members: 2,
     memberConfig: [{}, { votes: 0, priority: 0, hidden: true, secondaryDelaySecs: 20 }],
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   await inShop(async (shop) => {
     await shop.createCollection('orders', { validator: { number: { $gt: 0 } } });

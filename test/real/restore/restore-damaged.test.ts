@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   contents,
@@ -27,7 +28,7 @@ beforeAll(async () => {
     type: 'ReplicaSet',
     members: 3,
     version: MONGODB_7,
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   await insert(db, 'shop.orders', range(100));
   await backUp(db, 'first');

@@ -3,6 +3,7 @@ import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { clone, ONE_MEMBER } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -45,7 +46,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'orders', {
     ...SPEC,
     maintenance: { interruption: 'Allowed' },
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   await db.command({ setParameter: 1, ttlMonitorEnabled: false });
   await db.withClient(async (client) => {

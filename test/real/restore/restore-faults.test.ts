@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { Database } from '../../support/database.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   contents,
@@ -31,7 +32,10 @@ beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
   // PBM retries a dead storage for over two minutes.
   stack.patience = 450_000;
-  const source = await Database.create(stack, 'orders', { ...ONE_MEMBER, backup: { storage: 's3' } });
+  const source = await Database.create(stack, 'orders', {
+    ...ONE_MEMBER,
+    backup: { storage: 's3', schedules: PBM_SCHEDULES },
+  });
   await source.withClient(async (client) => {
     for (const name of COLLECTIONS)
       await client
@@ -140,7 +144,9 @@ test('a clone whose storage is killed fails, and a new Restore repairs the datab
 
 test("A14.3 deleting a clone halfway leaves its source's backups intact", async () => {
   const files = await s3.keys('default/');
-  const { db, restore: name } = await startHalfway('clone', 'halfway', { backup: { storage: 's3' } });
+  const { db, restore: name } = await startHalfway('clone', 'halfway', {
+    backup: { storage: 's3', schedules: PBM_SCHEDULES },
+  });
   await remove(db);
   expect(await untilRestore(stack, name)).toMatchObject({
     state: 'Failed',
@@ -152,7 +158,9 @@ test("A14.3 deleting a clone halfway leaves its source's backups intact", async 
 
 test('a clone backs up into its own folder, and a restore from an emptied bucket changes nothing', async () => {
   const files = await s3.keys('default/');
-  const { db, restore: name } = await startHalfway('clone', 'emptied', { backup: { storage: 's3' } });
+  const { db, restore: name } = await startHalfway('clone', 'emptied', {
+    backup: { storage: 's3', schedules: PBM_SCHEDULES },
+  });
   await expectRestored(db, name);
   const { prefix } = await backUp(db, 'lost');
   await s3.empty(prefix);

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { contents, insert, ONE_MEMBER, restore, timeBetweenMarks } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -21,10 +22,14 @@ const files = (directory: string | undefined): readonly string[] =>
 
 beforeAll(async () => {
   stack = await startWithPassword();
-  const backup = { storage: 'disk', pitr: { enabled: true, oplogSpan: '3s' }, schedules: [SCHEDULE] };
+  const backup = {
+    storage: 'disk',
+    pitr: { enabled: true, oplogSpan: '3s' },
+    schedules: [SCHEDULE, ...PBM_SCHEDULES],
+  };
   const [orders, other] = await Promise.all([
     Database.create(stack, 'orders', { ...SPEC, backup }),
-    Database.create(stack, 'other', { ...SPEC, backup: { storage: 'disk' } }),
+    Database.create(stack, 'other', { ...SPEC, backup: { storage: 'disk', schedules: PBM_SCHEDULES } }),
   ]);
   db = orders;
   await insert(other, 'shop.foreign', [7]);

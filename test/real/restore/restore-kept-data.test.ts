@@ -2,6 +2,7 @@
 import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installRelease } from '../../support/release.ts';
 import { backUp, contents, insert, ONE_MEMBER, startWithDisk, untilRestore } from '../../support/restores.ts';
 import { BELAY, type Stack } from '../../support/stack.ts';
@@ -15,7 +16,10 @@ beforeAll(async () => {
   stack = await startWithDisk();
   let orders: Database;
   [orders, staging] = await Promise.all([
-    Database.create(stack, 'orders', { ...ONE_MEMBER, backup: { storage: 'disk' } }),
+    Database.create(stack, 'orders', {
+      ...ONE_MEMBER,
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+    }),
     Database.create(stack, 'staging', ONE_MEMBER),
   ]);
   await insert(orders, 'shop.orders', [1, 2]);

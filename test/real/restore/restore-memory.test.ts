@@ -6,6 +6,7 @@ import { MIB } from '../../../src/base/units.ts';
 import { MEMORY_RESERVE } from '../../../src/protocol/recovery.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   contents,
@@ -39,7 +40,7 @@ test.skipIf(process.getuid?.() !== 0 || OWN === undefined)(
     const db = await Database.create(stack, 'orders', {
       ...ONE_MEMBER,
       version: MONGODB_7,
-      backup: { storage: 'disk' },
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES },
     });
     const documents = range(100).map(() => ({ data: Buffer.alloc(MIB) }));
     await db.withClient((client) => client.db('shop').collection('files').insertMany(documents));

@@ -4,6 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   contents,
@@ -33,7 +34,7 @@ beforeAll(async () => {
     ...ONE_MEMBER,
     version: MONGODB,
     memberConfig: [{ tags: { dc: 'a' } }],
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   const { config } = await db.command({ replSetGetConfig: 1 });
   const settings = { ...config.settings, getLastErrorModes: { inDc: { dc: 1 } } };

@@ -7,6 +7,7 @@ import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { untilIdle } from '../../support/idle.ts';
 import { MONGODB } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   clone,
@@ -48,7 +49,7 @@ beforeAll(async () => {
   await untilIdle(db);
   await backUp(db, 'first');
   pointInTime = await timeBetweenMarks(db, 'first');
-  await db.change({ backup: { storage: 's3' } });
+  await db.change({ backup: { storage: 's3', schedules: PBM_SCHEDULES } });
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 

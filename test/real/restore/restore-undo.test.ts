@@ -3,6 +3,7 @@ import { globSync } from 'node:fs';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   contents,
@@ -29,7 +30,10 @@ let client: MongoClient;
 
 beforeAll(async () => {
   stack = await startWithDisk();
-  db = await Database.create(stack, 'orders', { ...ONE_MEMBER, backup: { storage: 'disk' } });
+  db = await Database.create(stack, 'orders', {
+    ...ONE_MEMBER,
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+  });
   for (const [namespace, ids] of Object.entries(BACKED_UP)) await insert(db, namespace, ids);
   await backUp(db, 'first');
   await db.command({ setDefaultRWConcern: 1, ...CONCERNS });

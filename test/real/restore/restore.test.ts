@@ -7,6 +7,7 @@ import { SYSTEM_USERNAMES } from '../../../src/model/index.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
 import { untilIdle } from '../../support/idle.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   backUp,
   clone,
@@ -92,7 +93,7 @@ test('A11.3 BKP-15 a fresh base backup follows a restore', async () => {
   await expect
     .poll(() => readAdmin(db, 'pbmBackups', later), { timeout: stack.patience, interval: 1000 })
     .toHaveLength(1);
-  await db.change({ backup: { storage: 's3' } });
+  await db.change({ backup: { storage: 's3', schedules: PBM_SCHEDULES } });
 });
 
 test('a restore of one collection leaves the others alone', async () => {

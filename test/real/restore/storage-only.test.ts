@@ -10,6 +10,7 @@ import { Database } from '../../support/database.ts';
 import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { read } from '../../support/pages.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { contents, insert, range, timeBetweenMarks } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
@@ -19,7 +20,7 @@ import { Stack } from '../../support/stack.ts';
 const EXAMPLE = 'examples/backup.yaml';
 const SHOP = parseAllDocuments(read(EXAMPLE)).at(-1)?.toJS();
 SHOP.spec.version = MONGODB_7;
-SHOP.spec.backup = { storage: 'local', pitr: { enabled: true, oplogSpan: '3s' } };
+SHOP.spec.backup = { storage: 'local', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } };
 
 let s3: TestS3;
 let stack: Stack;
@@ -60,7 +61,7 @@ beforeAll(async () => {
   await withLogin('userAdmin', (client) =>
     client.db('admin').command({ createUser: 'manual', pwd: 'own-secret', roles: [] }),
   );
-  await stack.run('backup', 'create', 'shop', '--name', 'before-migration');
+  await stack.run('backup', 'create', 'shop', '--type', 'logical', '--name', 'before-migration');
   expect(await applyUser('late')).toMatchObject({ code: 0 });
   await insert(db, 'shop.orders', range(100));
   await timeBetweenMarks(db, 'before-migration');

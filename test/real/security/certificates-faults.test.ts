@@ -8,6 +8,7 @@ import { makeCertificate, tlsFiles } from '../../support/certificates.ts';
 import { Database } from '../../support/database.ts';
 import { crashControlPlane, killChild } from '../../support/hosts.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { Stack } from '../../support/stack.ts';
 import { secretOf, untilCondition, untilServed } from '../../support/suppliedCertificates.ts';
 
@@ -64,7 +65,7 @@ test('A9.4 PBM backs up a sharded cluster with supplied and required certificate
     configServerCount: 1,
     mongosCount: 1,
     maintenance,
-    backup: { storage: 'main' },
+    backup: { storage: 'main', schedules: PBM_SCHEDULES },
     security: { tls: { ...tls, ca: 'company' }, authentication: { requireClientTLSAuthentication: true } },
   });
   const pids = stack.mongods();

@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { crashControlPlane, killHost, startHost } from '../../support/hosts.ts';
 import { keysBelow, membersAccepting, mongodsOf } from '../../support/keyfiles.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { backUp, contents, insert, ONE_MEMBER, restore, startWithDisk } from '../../support/restores.ts';
 import { Stack } from '../../support/stack.ts';
 
@@ -60,7 +61,11 @@ test('a sharded cluster rotates its key', { timeout: SEVERAL_ROLLOUTS }, async (
 test('an undo brings no old key back, and backups continue', { timeout: SEVERAL_ROLLOUTS }, async () => {
   const stack = await startWithDisk();
   onTestFinished(() => stack.stop());
-  const spec = { ...ONE_MEMBER, maintenance: { interruption: 'Allowed' }, backup: { storage: 'disk' } };
+  const spec = {
+    ...ONE_MEMBER,
+    maintenance: { interruption: 'Allowed' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+  };
   const db = await Database.create(stack, 'orders', spec);
   const [original = ''] = keysBelow(stack.dir);
   await insert(db, 'shop.orders', [1]);

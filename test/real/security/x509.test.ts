@@ -10,6 +10,7 @@ import { expectAuthMode, internalCluster, usersOf } from '../../support/clusterA
 import { Database, type Fields } from '../../support/database.ts';
 import { crashControlPlane, killChild, killHost, startHost } from '../../support/hosts.ts';
 import { keysBelow, membersAccepting } from '../../support/keyfiles.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { backUp, contents, insert, restore } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import { Stack } from '../../support/stack.ts';
@@ -151,7 +152,7 @@ test(
     const db = await Database.create(stack, 'orders', {
       ...REPLICA_SET,
       ...X509,
-      backup: { storage: 'disk' },
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES },
     });
     await backUpAndRestore(db);
 
@@ -240,7 +241,7 @@ test(
     const db = await Database.create(await started(startWithPassword()), 'wide', {
       ...SMALL_CLUSTER,
       ...X509,
-      backup: { storage: 'disk' },
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES },
     });
     await backUpAndRestore(db);
   },

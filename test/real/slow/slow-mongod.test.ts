@@ -5,6 +5,7 @@ import { MINUTE, SECOND } from '../../../src/base/units.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   contents,
   insert,
@@ -36,7 +37,7 @@ const create = (name: string, spec = {}): Promise<Database> =>
     ...ONE_MEMBER,
     version: MONGODB_7,
     maintenance: { interruption: 'Allowed' },
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
     ...spec,
   });
 

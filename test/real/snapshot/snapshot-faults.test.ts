@@ -7,6 +7,7 @@ import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import {
   addBlobs,
   applyPassword,
@@ -57,7 +58,10 @@ beforeAll(async () => {
   root = path.join(stack.dir, 'disk');
   mkdirSync(root);
   await applyStorage();
-  database = await Database.create(stack, 'shop', { type: 'Standalone', backup: { storage: 'disk' } });
+  database = await Database.create(stack, 'shop', {
+    type: 'Standalone',
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+  });
   backups = new Backups(database);
   await addBlobs(database, 10);
 });
@@ -200,7 +204,9 @@ test('a lost pack damages only the snapshots that need it, and neither later one
 
 test('after a gap in the oplog, saving starts again and a new snapshot is the base', async () => {
   await shrinkOplogs(database);
-  await database.change({ backup: { storage: 'disk', pitr: { enabled: true, oplogSpan: '3s' } } });
+  await database.change({
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } },
+  });
   await backups.untilSummary(({ restorable }) => restorable.length > 0);
   const [agent = 0] = await backups.agents();
   kill(agent, 'SIGSTOP');

@@ -11,6 +11,7 @@ import type { Fields } from '../../support/database.ts';
 import { freePort } from '../../support/engine/freePort.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { PodSite, type TestPod } from '../../support/pods.ts';
 import { ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
 import { canMountXfs, XfsDisk } from '../../support/xfs.ts';
@@ -80,7 +81,7 @@ beforeAll(async () => {
     version: MONGODB,
     platform: 'kubernetes',
     security: { tls: { mode: 'disabled' } },
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
     kubernetes: { project, groups: [{ replicaSet: 'orders', processes }] },
   });
   await startPods();

@@ -15,6 +15,7 @@ import {
 } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { restore } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import { SNAPSHOT } from '../../support/snapshots.ts';
@@ -30,7 +31,10 @@ test.skipIf(!canMountXfs)(
       return stack.stop();
     });
     await stack.startAgent('local');
-    const db = await Database.create(stack, 'bank', { ...bankSpec(1), backup: { storage: 'disk' } });
+    const db = await Database.create(stack, 'bank', {
+      ...bankSpec(1),
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+    });
     const backups = new Backups(db);
     await openBank(db);
     await underTransfers(db, async () => {
@@ -59,7 +63,7 @@ test.skipIf(!canMountXfs)(
       return stack.stop();
     });
     await Promise.all(hosts.map((host) => startHost(stack, host)));
-    const backup = { storage: 'disk', maxWriteStall: '10s' };
+    const backup = { storage: 'disk', schedules: PBM_SCHEDULES, maxWriteStall: '10s' };
     const db = await Database.create(stack, 'bank', { ...bankSpec(3), shardCount: 1, backup });
     const backups = new Backups(db);
     await backups.condition('Configured');

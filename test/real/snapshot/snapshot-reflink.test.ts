@@ -12,6 +12,7 @@ import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { dataDirectoryOf, killChild, killHost, startHost } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { range, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import { addBlobs, CLONE_PASS, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
@@ -77,7 +78,7 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
       type: 'ReplicaSet',
       members: 3,
       version: MONGODB,
-      backup: { storage: 'disk' },
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES },
     });
     backups = new Backups(db);
     client = await stack.connect('orders', 'databaseAdmin');
@@ -97,7 +98,7 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
     await backups.untilDatabase(({ members = [] }) => members.some(({ health }) => health !== 'healthy'));
     await backups.request('first', SNAPSHOT);
     await backups.until('first', ({ message = '' }) => message.includes('set spec.backup.maxWriteStall'));
-    const backup = { storage: 'disk', maxWriteStall: '5s' };
+    const backup = { storage: 'disk', schedules: PBM_SCHEDULES, maxWriteStall: '5s' };
     const plan = await stack.belay(['plan', '-f', '-'], JSON.stringify(db.document({ backup })));
     expect(plan.out + plan.err).toContain('stall writes for up to 5 s');
     await db.underWrites(async (writer) => {
@@ -147,7 +148,7 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
 
   test('an agent that is killed under the lock, or while restic reads, leaves no lock and no clone', async () => {
     await startHost(stack, hostOf(dead));
-    await db.change({ backup: { storage: 'disk' } });
+    await db.change({ backup: { storage: 'disk', schedules: PBM_SCHEDULES } });
     for (const [name, fault] of [
       ['locked', () => signalUnderLock('locked', 'SIGKILL')],
       ['reading', async () => kill(await cloneFor('reading'), 'SIGCONT')],

@@ -5,6 +5,7 @@ import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import {
   addBlobs,
@@ -46,7 +47,7 @@ beforeAll(async () => {
   database = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
-    backup: { storage: 'main' },
+    backup: { storage: 'main', schedules: PBM_SCHEDULES },
   });
   backups = new Backups(database);
   await addBlobs(database, 10);

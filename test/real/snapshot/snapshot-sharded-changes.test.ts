@@ -12,6 +12,7 @@ import { Backups } from '../../support/backups.ts';
 import { type Books, bankSpec, nextSecond, openBank, readBooks, transfer } from '../../support/bank.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database, type Fields } from '../../support/database.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { clone, restoreDocument } from '../../support/restores.ts';
 import { nextBackup, startWithPassword } from '../../support/snapshotRestores.ts';
 import { checkRepository, SNAPSHOT } from '../../support/snapshots.ts';
@@ -33,7 +34,7 @@ const policy = (cron: string) => ({
   backup: {
     storage: 'disk',
     pitr: { enabled: true, oplogSpan: '5s' },
-    schedules: [{ name: 'often', cron, keep: 1, ...SNAPSHOT }],
+    schedules: [{ name: 'often', cron, keep: 1, ...SNAPSHOT }, ...PBM_SCHEDULES],
   },
 });
 const RARE = policy('0 0 29 2 *');

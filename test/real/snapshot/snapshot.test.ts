@@ -15,6 +15,7 @@ import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/t
 import { applyS3Storage, Backups, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { resticBuild } from '../../support/restic.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import {
@@ -33,7 +34,7 @@ vi.setConfig({ testTimeout: 2 * LONG, hookTimeout: 4 * LONG });
 const BLOBS = 40;
 const POLICY = {
   storage: 'main',
-  schedules: [{ name: 'yearly', cron: '0 0 29 2 *', type: 'snapshot' }],
+  schedules: [{ name: 'yearly', cron: '0 0 29 2 *', type: 'snapshot' }, ...PBM_SCHEDULES],
   pitr: { enabled: true, oplogSpan: '3s' },
 };
 

@@ -11,6 +11,7 @@ import { breaks } from '../../support/interfaces.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { metricLabels, printedFields } from '../../support/outputs.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installRelease } from '../../support/release.ts';
 import { backUp, contents, insert, ONE_MEMBER, restore, timeBetweenMarks } from '../../support/restores.ts';
 import { BELAY, Stack, terminate } from '../../support/stack.ts';
@@ -69,7 +70,7 @@ beforeAll(async () => {
       ...RESTARTABLE,
       resources: { memory: '1Gi' },
       security: { tls: { additionalCertificateDomains: ['shop.test'] } },
-      backup: { storage: 'disk', pitr: { enabled: true, oplogSpan: '3s' } },
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } },
     }),
     Database.create(stack, 'sharded', {
       ...RESTARTABLE,

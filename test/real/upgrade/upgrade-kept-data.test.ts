@@ -8,6 +8,7 @@ import { Database } from '../../support/database.ts';
 import { breaks } from '../../support/interfaces.ts';
 import { printedFields } from '../../support/outputs.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installRelease } from '../../support/release.ts';
 import { contents, insert, ONE_MEMBER, restore, untilRestore } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
@@ -50,7 +51,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'orders', {
     ...ONE_MEMBER,
     maintenance: { interruption: 'Allowed' },
-    backup: { storage: 'disk' },
+    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   await insert(db, 'shop.items', [1]);
   await stack.run('backup', 'create', 'orders', '--name', 'first', '--type', 'snapshot');
@@ -82,7 +83,7 @@ test("with a state backup from before that release's restore, the data gets a Re
 });
 
 test('with a state backup from before a restore, that restore is undone by its name', async () => {
-  await stack.run('backup', 'create', 'orders');
+  await stack.run('backup', 'create', 'orders', '--type', 'logical');
   await new Backups(db).untilSummary(({ running }) => running === undefined);
   await backUpState('new.db');
   await restore(db, 'current', { backup: 'first', keepFor: '7d' });

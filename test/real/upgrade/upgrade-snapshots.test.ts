@@ -10,6 +10,7 @@ import { breaks } from '../../support/interfaces.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { printedFields } from '../../support/outputs.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { fillShop, rehearsalStatus, underQueries } from '../../support/rehearsals.ts';
 import { installRelease } from '../../support/release.ts';
 import { backUp, contents, insert, ONE_MEMBER, restore } from '../../support/restores.ts';
@@ -17,7 +18,10 @@ import { applyPassword, ENCRYPTION, SNAPSHOT } from '../../support/snapshots.ts'
 import { BELAY, Stack, terminate } from '../../support/stack.ts';
 
 const COMMANDS = ['get mongodb', 'get backups', 'get backupstorages', 'get rehearsals'];
-const COMMON = { maintenance: { interruption: 'Allowed' }, backup: { storage: 'disk' } };
+const COMMON = {
+  maintenance: { interruption: 'Allowed' },
+  backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+};
 let stack: Stack;
 let orders: Database;
 let sharded: Database;

@@ -4,6 +4,7 @@ import type { StoredObject } from '../../../src/engine/store.ts';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { textAt } from '../../../src/model/schema/paths.ts';
 import { type DamageCase, describeCase, drawDamageCase, victimsOf } from '../../support/damage/cases.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { CHECKERS } from '../checkers/index.ts';
 import { watchStatus } from '../checkers/status/index.ts';
 import { Client } from '../client.ts';
@@ -150,7 +151,7 @@ class DamageRun {
         : { type: 'ReplicaSet', members: this.#members.length }),
       ...(this.#members.length === 1 && { maintenance: { interruption: 'Allowed' } }),
       version: NEWEST,
-      backup: { storage: 'disk' },
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES },
     });
     this.#uid = this.#database.metadata.uid;
     await this.#wait(5 * MINUTE, () => this.#status?.phase === 'Ready');

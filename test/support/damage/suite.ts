@@ -10,6 +10,7 @@ import { Database } from '../database.ts';
 import { crashControlPlane, processesOn, storedOn } from '../hosts.ts';
 import { MONGODB } from '../mongodb.ts';
 import { pbmEnvironment } from '../pbm.ts';
+import { PBM_SCHEDULES } from '../pbmSchedules.ts';
 import { restoreDocument } from '../restores.ts';
 import { Stack } from '../stack.ts';
 import { Administrator } from './administrator.ts';
@@ -59,7 +60,7 @@ async function create(site: Site, damageCase: DamageCase): Promise<Database> {
   return Database.create(site.stack, 'shop', {
     ...topology,
     version: MONGODB,
-    ...(needsBackup(damageCase) && { backup: { storage: 'disk' } }),
+    ...(needsBackup(damageCase) && { backup: { storage: 'disk', schedules: PBM_SCHEDULES } }),
   });
 }
 

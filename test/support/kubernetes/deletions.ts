@@ -4,6 +4,7 @@ import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
+import { PBM_SCHEDULES } from '../pbmSchedules.ts';
 import { startS3, type TestS3 } from '../s3.ts';
 import { Installation, mongodb, SMALL } from './installation.ts';
 import { kubectl, until } from './kubectl.ts';
@@ -15,7 +16,7 @@ export const OWN_DATA = { dataSource: { storage: 'main', optional: true } };
 const BACKUP = {
   storage: 'main',
   pitr: { enabled: true, oplogSpan: '1m' },
-  schedules: [{ name: 'often', cron: '* * * * *', type: 'snapshot', keep: 2 }],
+  schedules: [{ name: 'often', cron: '* * * * *', type: 'snapshot', keep: 2 }, ...PBM_SCHEDULES],
 };
 /** Kubernetes checks a namespace that is being deleted again after half of its pods' grace period. */
 const GRACE = { database: { podTemplate: { spec: { terminationGracePeriodSeconds: 30 } } } };

@@ -9,6 +9,7 @@ import { untilSaved } from '../comparison/restores.ts';
 import { Database, type Fields } from '../database.ts';
 import { startHost } from '../hosts.ts';
 import { MONGODB } from '../mongodb.ts';
+import { PBM_SCHEDULES } from '../pbmSchedules.ts';
 import { startWithDisk } from '../restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../snapshotRestores.ts';
 import type { Stack } from '../stack.ts';
@@ -48,7 +49,9 @@ export const SPECS: Readonly<Record<Topology, Fields>> = {
 };
 
 /** With this span, even a short backup has several oplog files of its own. */
-const LOGICAL_POLICY = { backup: { storage: 'disk', pitr: { enabled: true, oplogSpan: '1s' } } };
+const LOGICAL_POLICY = {
+  backup: { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '1s' } },
+};
 /** 40 MiB of oplog, which is more than any part that Belay or PBM reads or writes. */
 const BACKLOG = { jobs: 40, jobBytes: 2 ** 20 };
 
