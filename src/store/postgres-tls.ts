@@ -1,7 +1,8 @@
 /**
- * The `sslmode` of a store URL. Released versions verify the server fully in every mode that uses TLS, so libpq's weaker
- * meanings apply only with `uselibpqcompat=true`.
+ * The `sslmode` of a store URL. Every mode that uses TLS verifies the server fully, and libpq's weaker meanings apply only
+ * with `uselibpqcompat=true`.
  */
+import { isLoopback } from '../model/schema/network.ts';
 import { invalidStoreUrl } from './errors.ts';
 
 /** The driver's modes to try for each of libpq's. */
@@ -14,6 +15,13 @@ const LIBPQ_MODES: ReadonlyMap<string, readonly string[]> = new Map([
   ['verify-full', ['verify-full']],
 ]);
 const NO_TLS = 'The server does not support SSL connections';
+
+/** Whether the driver connects through a Unix socket or loopback. */
+function isLocal(url: URL, env: NodeJS.ProcessEnv): boolean {
+  const host =
+    url.searchParams.get('host') || decodeURIComponent(url.hostname) || env['PGHOST'] || 'localhost';
+  return host.startsWith('/') || isLoopback(host);
+}
 
 /** The connection strings to try, in order. */
 export function tlsVariants(original: URL, env: NodeJS.ProcessEnv): readonly string[] {
@@ -30,7 +38,8 @@ export function tlsVariants(original: URL, env: NodeJS.ProcessEnv): readonly str
     query.delete('sslrootcert');
     return [withMode('verify-full')];
   }
-  if (!mode) return [url.toString()];
+  // Whoever can alter the store's traffic can add an admin token, so another machine needs TLS unless the user has chosen a mode.
+  if (!mode) return [isLocal(url, env) || env['PGSSLMODE'] ? url.toString() : withMode('verify-full')];
   if (query.get('uselibpqcompat') !== 'true')
     return [withMode(mode === 'disable' || mode === 'no-verify' ? mode : 'verify-full')];
   const modes = LIBPQ_MODES.get(mode);

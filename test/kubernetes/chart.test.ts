@@ -359,6 +359,7 @@ async function postgresUrl(): Promise<string> {
     pipeline(socket, net.connect(port, '127.0.0.1'), socket, () => {}),
   );
   url.hostname = '10.244.0.1';
+  url.searchParams.set('sslmode', 'disable');
   await once(relay.listen(port, url.hostname), 'listening');
   onTestFinished(async () => {
     relay.close();
