@@ -17,6 +17,8 @@ spec:
     - name: rs0
       size: 1
       configuration: |
+        security:
+          enableEncryption: false  # Belay manages no keys; encrypt the hosts' volumes instead
         operationProfiling:
           slowOpThresholdMs: 250
       volumeSpec:

@@ -45,7 +45,7 @@ spec:
   replsets:
     - name: rs0
       size: 3
-      configuration: "systemLog: {verbosity: 1}"
+      configuration: "{systemLog: {verbosity: 1}, security: {enableEncryption: false}}"
       storage: {engine: wiredTiger, directoryPerDB: true}
       hidden: {enabled: true, size: 1}
       nonvoting: {enabled: true, size: 1}
@@ -75,12 +75,17 @@ function edit(document: Loose, at: Path | string, value: unknown): Loose {
   return copy;
 }
 
-const SHARDED = edit(edit(PERCONA, 'spec.replsets[1]', { name: 'rs1', size: 3 }), 'spec.sharding', {
-  enabled: true,
-  balancer: { enabled: true },
-  configsvrReplSet: { size: 3 },
-  mongos: { size: 2, setParameter: { cursorTimeoutMillis: 1000 } },
-});
+const configuration = 'security: {enableEncryption: false}';
+const SHARDED = edit(
+  edit(PERCONA, 'spec.replsets[1]', { name: 'rs1', size: 3, configuration }),
+  'spec.sharding',
+  {
+    enabled: true,
+    balancer: { enabled: true },
+    configsvrReplSet: { size: 3, configuration },
+    mongos: { size: 2, setParameter: { cursorTimeoutMillis: 1000 } },
+  },
+);
 
 const refusals = ({ problems, documents }: Expansion): readonly string[] => [
   ...problems.map(({ path }) => path),
@@ -141,9 +146,9 @@ test('B1.3 a PerconaServerMongoDB becomes storages, a database and its users', (
     shardOverrides: [{ members: 5 }, { members: 3 }],
   });
   const splitHorizons = { 'a-rs0-0': { out: 'a.example.com' } };
-  expect(specsOf(edit(PERCONA, 'spec.replsets', [{ name: 'rs0', size: 1, splitHorizons }]))[2]).toMatchObject(
-    { connectivity: { replicaSetHorizons: [{ out: 'a.example.com' }] } },
-  );
+  expect(
+    specsOf(edit(PERCONA, 'spec.replsets', [{ name: 'rs0', size: 1, splitHorizons, configuration }]))[2],
+  ).toMatchObject({ connectivity: { replicaSetHorizons: [{ out: 'a.example.com' }] } });
 });
 
 test.each([
@@ -154,6 +159,8 @@ test.each([
   ['spec.users[1]', { name: 'app' }, COMMUNITY],
   ['spec.image', 'psmdb:latest', PERCONA],
   ['spec.replsets[0].configuration', 'a: [', PERCONA],
+  ['spec.replsets[0].configuration', undefined, PERCONA],
+  ['spec.sharding.configsvrReplSet.configuration', 'systemLog: {quiet: true}', SHARDED],
   ['spec.replsets[0].externalNodes', [{ host: 'x' }], PERCONA],
   ['spec.backup.tasks[1].type', 'incremental', PERCONA],
   ['spec.backup.storages.minio', { type: 'gcs' }, PERCONA],

@@ -29,10 +29,6 @@ export function convertPercona(name: string, spec: Field): readonly Draft[] {
   const { groups, fields } = sharded
     ? shardedCluster(name, replsets, spec.at('sharding'))
     : replicaSet(name, replsets[0]);
-  if (groups.some(({ encrypted }) => encrypted))
-    spec
-      .at('secrets.encryptionKey')
-      .warn('the operator encrypts data at rest, but Belay does not; encrypt the hosts’ volumes');
   spec
     .at('secrets.users')
     .warn('system users such as databaseAdmin get new passwords; declare application users in spec.users');

@@ -12,8 +12,6 @@ export interface Group {
   readonly members: readonly Member[];
   readonly pods: readonly string[];
   readonly port: Field | undefined;
-  /** The operator encrypts data at rest unless the configuration turns that off. */
-  readonly encrypted: boolean;
   readonly component: Loose;
 }
 
@@ -56,7 +54,13 @@ export function replsetOf(cluster: string, replset: Field): Group {
     'security.enableEncryption': encryption,
     ...options
   } = configurationOf(replset, STORAGE_OPTIONS);
-  if (encryption?.isTrue())
+  if (encryption === undefined)
+    replset
+      .at('configuration')
+      .refuse(
+        'the operator encrypts data at rest by default, but Belay does not manage encryption keys; encrypt the hosts’ volumes, and add "security: {enableEncryption: false}" to this text',
+      );
+  else if (encryption.isTrue())
     encryption.refuse(
       'Belay does not manage encryption keys; encrypt the hosts’ volumes and set this to false',
     );
@@ -65,7 +69,6 @@ export function replsetOf(cluster: string, replset: Field): Group {
     members,
     pods: pods.map(({ name }) => name),
     port,
-    encrypted: encryption === undefined,
     component: {
       memberConfig: memberConfigOf(members),
       additionalMongodConfig: options,
@@ -80,7 +83,7 @@ export function routersOf(mongos: Field): Group {
   const { 'net.port': port, ...options } = configurationOf(mongos, ['setParameter.cursorTimeoutMillis']);
   const members = Array.from({ length: size.count(1, MAX_ROUTERS) }, () => ({}));
   const component = { additionalMongodConfig: options, resources: resourcesOf(mongos.at('resources')) };
-  return { size, members, pods: [], port, encrypted: false, component };
+  return { size, members, pods: [], port, component };
 }
 
 function refuseUnsupported(replset: Field): void {
