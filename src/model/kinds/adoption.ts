@@ -39,6 +39,12 @@ export const adoptionSchema = z.strictObject({
     .describe(
       'Only add one hidden member without a vote, and take backups from it. Needs members: 1 and backup.recoveryWindow. Remove it to adopt the replica set with the same backups.',
     ),
+  withoutBackups: z
+    .boolean()
+    .optional()
+    .describe(
+      "Adopt a replica set that has its own PBM although spec.backup is not set. That PBM's backups stop when the primary moves.",
+    ),
   defaultWriteConcern: z
     .literal([1, 'majority'], { error: 'must be 1 or majority' })
     .optional()

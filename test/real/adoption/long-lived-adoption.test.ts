@@ -170,7 +170,7 @@ const NAMED: readonly Announced[] = [
 
 test('after a finish, only what the plan has named differs', TIMEOUT, async () => {
   const config = await pbmConfig();
-  const { orders, discovery, plan } = await takeOver({});
+  const { orders, discovery, plan } = await takeOver({ adoption: { withoutBackups: true } });
   const { adoption } = await new Backups(orders).untilDatabase(
     (status) => status.adoption?.differences !== undefined,
   );

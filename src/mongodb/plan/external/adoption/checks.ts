@@ -136,9 +136,23 @@ export function checksOf(input: PlannerInput, set: SharedSet): readonly Decision
   return [
     measuring,
     ...mismatches(set),
+    endedBackups(set),
     ...outdatedAgents(input),
     unreachableMember(input, set, via, members),
   ].filter((decision) => decision !== null);
+}
+
+/** A takeover stops the replica set's own PBM, which needs an agent beside the primary. */
+export function endedBackups({ state, desired }: Pick<SharedSet, 'state' | 'desired'>): Block | null {
+  const { storage, agents = [] } = state.adoption?.record?.pbm ?? {};
+  const { backupsOnly, withoutBackups } = desired.adoption ?? {};
+  if (agents.length === 0 || desired.backup !== undefined || backupsOnly || withoutBackups) return null;
+  const field = 'spec.adoption.withoutBackups';
+  return cannotAdopt(
+    `the replica set's own PBM stops its backups to ${storage} when the primary moves, and the spec has no backups`,
+    editSpec('set spec.backup.storage, so that Belay takes the backups', 'spec.backup'),
+    editSpec(`to go without backups, set ${field} to true`, field),
+  );
 }
 
 /** No event announces a change of an external member. */

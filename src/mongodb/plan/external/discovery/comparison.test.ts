@@ -6,6 +6,7 @@ import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.t
 import { NEW_ADOPTION } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import type { Desired, State } from '../../core/types.ts';
+import { endedBackups } from '../adoption/checks.ts';
 import { adoptionFindings, settingsDifferences } from './comparison.ts';
 
 const adoption = { seeds: ['old0:27017'], keyFileSecretRef: { name: 'key', key: 'keyfile' } };
@@ -73,6 +74,17 @@ test('a document that was not printed by discovery is compared with the record',
     },
   ]);
   expect(adoptionFindings(cluster({ dataBytes: 1 }))).toMatchObject([{ code: 'SettingsUnknown' }]);
+});
+
+test("a takeover that would end the replica set's only backups needs an explicit choice", () => {
+  const record = effectiveSettings({ pbm: OWN_PBM });
+  const backup = { storage: 'main', schedules: [], compression: 's2', pitr: true, oplogSpan: 1 } as const;
+  expect(endedBackups(cluster({ record }, { adoption }))?.detail).toContain(OWN_PBM.storage);
+  expect([
+    endedBackups(cluster({ record }, { adoption, backup })),
+    endedBackups(cluster({ record }, { adoption: { ...adoption, withoutBackups: true } })),
+    endedBackups(cluster({ record: effectiveSettings({ pbm: { ...OWN_PBM, agents: [] } }) }, { adoption })),
+  ]).toEqual([null, null, null]);
 });
 
 test("the end of the replica set's own backups is named until Belay's replace them", () => {
