@@ -30,7 +30,8 @@ async function restartBelay(): Promise<void> {
   await killChild(running);
   const child = stack.spawn(running.spawnargs.slice(running.spawnargs.indexOf('up')));
   stack.server = { ...stack.server, process: child };
-  await lineOf(child, url);
+  // The output is not a terminal, so it must hold no admin's sign-in link.
+  expect(await lineOf(child, 'belay console')).toContain(`${url}   to sign in`);
 }
 
 /** Any change of the Blocked condition, however brief, would move its transition time. */

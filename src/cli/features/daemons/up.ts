@@ -233,12 +233,17 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
   lockDataDirectory(dataDir);
   const local = await openLocal(options, io, dataDir);
   const { url, tokenFile, caFile, agentUrls, maintenancePort } = local.server;
-  const link = await local.server
-    .createSignInLink()
-    .catch((failure) => (isDiskFull(failure) ? url : Promise.reject(failure)));
+  // The link signs in as an admin, so it stays out of log files.
+  const link = io.outIsTty
+    ? await local.server
+        .createSignInLink()
+        .catch((failure) => (isDiskFull(failure) ? null : Promise.reject(failure)))
+    : null;
   const tls = url.startsWith('https:');
   terminal.out(`control plane   ${url}`);
-  terminal.out(`console         ${link}   single use; for another: belay console`);
+  terminal.out(
+    `console         ${link ?? url}   ${link ? 'single use; for another link' : 'to sign in'}: belay console`,
+  );
   terminal.out(`agents          ${agentUrls.join(' ')}`);
   if (maintenancePort !== null)
     terminal.out(`maintenance     grpc${tls ? 's' : ''}://localhost:${maintenancePort}`);
