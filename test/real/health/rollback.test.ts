@@ -15,7 +15,7 @@ import { commandsOf, missingLines } from '../../support/markdown.ts';
 import { installMongoTools } from '../../support/migration/install.ts';
 import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { read } from '../../support/pages.ts';
-import { freePorts, kill, Stack } from '../../support/stack.ts';
+import { kill, Stack } from '../../support/stack.ts';
 
 const run = promisify(execFile);
 /** mongod cannot roll back writes that span more than this. */
@@ -87,10 +87,13 @@ async function followManual(heading: string, { details }: StatusProblem): Promis
   const { connectionString } = await db.login('databaseAdmin');
   const PATH = `${tools}:${MONGODB_DIR}/${MONGODB_7}/bin:${process.env['PATH']}`;
   const env = { PATH, FILES: details?.path, URI: connectionString };
-  const [port] = await freePorts(1);
   expect(commandsOf(section)).not.toEqual([]);
   for (const { text, output } of commandsOf(section)) {
-    const { stdout, stderr } = await run('sh', ['-c', text.replace('27999', `${port}`)], { env });
+    const { stdout, stderr } = await run(
+      'sh',
+      ['-c', text.replace('old-data.sock', `old-data-${process.pid}.sock`)],
+      { env },
+    );
     const forked = Number(/forked process: (\d+)/.exec(stdout)?.[1]);
     if (forked > 0) onTestFinished(({ task }) => void (task.result?.state === 'fail' && kill(forked)));
     expect(missingLines(output, stdout + stderr), `${text}\n${stdout}${stderr}`).toEqual([]);
