@@ -18,6 +18,7 @@ import {
   completeStorageResult,
   memberFromWire,
   withImpliedFeatures,
+  withSimulated,
 } from './released/reports.ts';
 import { decode } from './wire.ts';
 
@@ -40,7 +41,8 @@ const readItem = reader(memberItem, 'member');
 const readFacts = reader(memberFacts, 'member');
 const readHost = reader(hostFacts, 'host');
 
-export const readHostFacts = (value: unknown): HostFacts => withImpliedFeatures(readHost(value));
+export const readHostFacts = (value: unknown): HostFacts =>
+  withSimulated(withImpliedFeatures(readHost(value)));
 
 export function readMemberFacts(value: unknown): MemberFacts {
   const facts = completeMemberFacts(readFacts(memberFromWire(value)));

@@ -331,6 +331,8 @@ export const memberFacts = object({
   incarnation: text.exactOptional(),
   /** As in `HostFacts`. */
   features: list(text).exactOptional(),
+  /** As in `HostFacts`. */
+  simulated: flag.exactOptional(),
   /** Absent if it is unknown. */
   memory: memoryFacts.exactOptional(),
   /** `buildInfo.debug` of the running process. */
@@ -433,6 +435,8 @@ export const hostFacts = object({
   agentVersion: text,
   /** Read it with `supports`. A newer agent may list unknown names. */
   features: list(text).exactOptional(),
+  /** The host runs the simulator in place of MongoDB, so it has no backups. */
+  simulated: flag.exactOptional(),
   os: text,
   /** Absent for older agents. */
   architecture: text.exactOptional(),

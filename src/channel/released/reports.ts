@@ -43,6 +43,14 @@ export function withImpliedFeatures<Facts extends HostFacts | MemberFacts>(repor
     : { ...report, features: [...features, ...implied.map(([name]) => name)] };
 }
 
+/** An agent of 0.7.0 lists all its features, and leaves out `backups` if it runs the simulator. */
+export function withSimulated<Facts extends HostFacts | MemberFacts>(report: Facts): Facts {
+  const { features = [] } = report;
+  return features.includes('servingProcess') && !features.includes('backups')
+    ? { ...report, simulated: true }
+    : report;
+}
+
 /** Adds the fields from which a control plane up to 0.2.0 learns the features. */
 export const hostToWire = (facts: HostFacts): HostFacts => ({
   ...facts,
@@ -78,7 +86,7 @@ const completeBackupFacts = (backup: BackupFacts): BackupFacts => ({
 export function completeMemberFacts(facts: MemberFacts): MemberFacts {
   const { backup, recoveries } = facts;
   return {
-    ...withImpliedFeatures(facts),
+    ...withSimulated(withImpliedFeatures(facts)),
     ...(backup && { backup: translateReleased('ranges', completeBackupFacts(backup)) }),
     ...(recoveries && { recoveries: withCauses(recoveries) }),
   };

@@ -175,7 +175,7 @@ const BACKUP_READY = group({ source: 'BackupReady', category: 'Backup', severity
   PbmConfigExists: ['An adopted replica set has its own PBM configuration.', FAULT],
   AgentFailed: ["The primary's pbm-agent has failed.", MEMBER_FAULT],
   BackupsStarting: ['The database or its agents are not ready for backups yet.', STARTING],
-  AgentUnsupported: ['An agent is too old for these backups.', MEMBER_FAULT],
+  AgentUnsupported: ['A host runs the simulator, which has no backups.', MEMBER_FAULT],
   PbmAgentsForeign: ['pbm-agents that Belay does not run are connected.', FAULT],
   StorageMarkerMissing: ["Some hosts do not see a storage's marker file.", { ...FAULT, reason: 'StorageNotMounted' }],
   StorageNotFound: ['A BackupStorage does not exist.', FAULT],

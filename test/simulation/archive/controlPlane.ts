@@ -128,7 +128,7 @@ export class ControlPlane {
       backups,
       storages: new Map(storages),
       caPem: '',
-      unsupportedHosts: [],
+      simulatedHosts: [],
       waitingTask: null,
     };
     return withViews({

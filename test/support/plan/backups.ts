@@ -146,7 +146,7 @@ export class BackupFixture {
       replacedAt: this.replacedAt,
       caPem: '',
       storageMarkers: [{ path: '/main', file: '/.belay-storage-1', main: true }],
-      unsupportedHosts: [],
+      simulatedHosts: [],
       waitingTask,
     };
     const observed = { ...base, services: null, members, backup, ...this.observed };

@@ -7,9 +7,6 @@ const FALSE_SUCCESSES = [
   { fixedIn: '2.11.0', of: 'a point-in-time restore whose oplog replay failed (PBM-1497)' },
 ];
 
-/** Whether the release lists, and therefore replays, the oplog files of a backup in random order. */
-export const listsUnordered = (pbm: string): boolean => compareVersions(pbm, '2.11.0') >= 0;
-
 /** Since PBM 2.13, this name means the main storage. */
 export const RESERVED_PROFILE = 'main';
 /** No BackupStorage has an underscore in its name. */

@@ -1,7 +1,6 @@
 /** The restorable time that a change or an operation costs, for the warnings of `belay plan`. */
 
 import type { Warning } from '../../../model/schema/problems.ts';
-import { lacks } from '../../../protocol/features.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { failureIn, mainLocation } from '../protection/backup/archive/archive.ts';
 import { continuedLag, continuedSnapshots, locationOf } from '../protection/backup/archive/coverage.ts';
@@ -32,15 +31,7 @@ function storageWarnings(input: PlannerInput): readonly string[] {
   if (old === undefined || snapshots.some((each) => locationOf(input, each) === mainLocation(input)))
     return [];
   const lag = failureIn(continuedLag(input));
-  if (lag !== null) return [`${lag.message}; unless ${old} recovers first, ${UNTIL_BASE}`];
-  const outdated = input.all.find(
-    ({ member, facts }) => member.role !== 'router' && lacks(facts, 'previousArchive'),
-  );
-  return outdated === undefined
-    ? []
-    : [
-        `the agent on ${outdated.member.host} stops archiving to ${old} at once, and ${UNTIL_BASE}; to avoid that, upgrade the agents first`,
-      ];
+  return lag === null ? [] : [`${lag.message}; unless ${old} recovers first, ${UNTIL_BASE}`];
 }
 
 function stopWarnings({ desired, state }: PlannerInput): readonly string[] {

@@ -63,7 +63,7 @@ class ScaleUp {
       backups: [snapshot],
       storages: new Map(),
       caPem: '',
-      unsupportedHosts: [],
+      simulatedHosts: [],
       waitingTask: null,
     };
     const healthy = seen(state, desired(), ['PRIMARY', 'SECONDARY', 'SECONDARY']);

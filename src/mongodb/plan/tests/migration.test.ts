@@ -276,10 +276,7 @@ describe('before the cutover', () => {
     expect([warnsAt(11 * HOUR), warnsAt(13 * HOUR)]).toEqual([false, true]);
   });
 
-  test('older agents and a removed spec.migration block, and start nothing', () => {
-    const old = new Migration();
-    old.features = [];
-    expect([old.perform(), old.remediesOf('MigrationFailed')]).toEqual([[], ['Manual']]);
+  test('a removed spec.migration blocks, and stops the job', () => {
     const removed = Migration.caughtUp();
     removed.desired = desired();
     expect(removed.perform()).toEqual(['stopMigration orders-0']);
@@ -350,13 +347,6 @@ describe('the cutover', () => {
     migration.now += HOUR;
     expect(migration.result).toBe('Succeeded');
     expect(migration.state.ended[0]?.message).toContain('k_1 of shop.orders');
-  });
-
-  test('an agent that would not wait for clients is not asked to', () => {
-    const migration = Migration.caughtUp();
-    expect(migration.refusal({ ...CUTOVER, waitForClients: true })).toContain('upgrade it');
-    migration.features = [...migration.features, 'cutoverChecks'];
-    expect(migration.refusal({ ...CUTOVER, waitForClients: true })).toBeNull();
   });
 
   test('it is cancelled only when an agent confirms that the target is closed', () => {

@@ -33,7 +33,6 @@ import {
   withResult,
 } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { dataCheckSchema } from '../../../protocol/dataCheck.ts';
-import { supports } from '../../../protocol/features.ts';
 import { admit } from '../../objects/admission.ts';
 import { withExactVersion } from '../../objects/versions.ts';
 import { type DrillDeps, objectsOf, saveSummary, summaryOf } from './objects.ts';
@@ -99,7 +98,7 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
     earlier: drills.map((other) => other.status ?? {}).filter(hasEnded),
     ahead: first.metadata.uid === uid ? null : first.metadata.name,
     hosts: sharedHosts(agents).flatMap(({ connected, facts }) =>
-      connected && supports(facts, 'backups') && !unmounted.includes(facts.name) ? facts : [],
+      connected && !facts.simulated && !unmounted.includes(facts.name) ? facts : [],
     ),
   };
   return { ...deps, drill, source, scratch, input, fence };

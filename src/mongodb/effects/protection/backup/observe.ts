@@ -9,7 +9,6 @@ import type { Informer } from '../../../../engine/informer.ts';
 import type { Subject } from '../../../../engine/provider.ts';
 import type { Fence, Store, StoredObject } from '../../../../engine/store.ts';
 import type { TaskView } from '../../../../maintenance/service/ports.ts';
-import { lacks } from '../../../../protocol/features.ts';
 import { storageLocation, usesRclone } from '../../../../protocol/storage.ts';
 import { awaitsClone } from '../../../plan/core/activity/restore.ts';
 import type { Desired, State } from '../../../plan/core/types.ts';
@@ -154,8 +153,7 @@ export async function observeBackups(
       ...(awaitsClone(state) && (await sourceRevisionOf(deps, { desired, state }))),
       caPem: [...new Set(cas)].sort().join('\n'),
       ...observeDirectories(deps, { desired, state }, own),
-      unsupportedHosts: hosts.filter((host) => lacks(host, 'backups')).map(({ name }) => name),
-      hostsWithoutSnapshots: hosts.filter((host) => lacks(host, 'snapshots')).map(({ name }) => name),
+      simulatedHosts: hosts.filter(({ simulated }) => simulated).map(({ name }) => name),
       waitingTask:
         deps.gate?.waitingForBackup?.(
           state.replicaSets.map((set) => replicaSetKey(namespace, desired.name, set.name)),

@@ -84,7 +84,7 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | Set
           ? { kind: 'collection', from: names.from[0] ?? '' }
           : { kind: 'collections', from: names.from }),
         source: await recoverySource(work, source, own),
-        ...replayTargetOf(source, request, views(work.state, work.reading)),
+        ...replayTargetOf(request),
         to: names.to,
         ...choices,
         restore: request.name,

@@ -1,6 +1,5 @@
 /** Effects that start members on their data directories and make that data usable. */
 
-import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
 import { formatConfigHash, parseConfigHash } from '../../../plan/core/configHash.ts';
 import { configServerList } from '../../../plan/core/configInputs.ts';
 import type { StepOf } from '../../../plan/core/decisions.ts';
@@ -13,7 +12,7 @@ import { command, commandAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { type MemberSettings, publish } from '../../core/memberConfigs.ts';
 import { MANAGER_ANNOTATION } from '../../core/names.ts';
-import { done, type EffectTable, factsOf, failed, member, type Work } from '../../core/work.ts';
+import { done, type EffectTable, member, type Work } from '../../core/work.ts';
 import { clearMethodSettings } from '../methods.ts';
 import { PREPARATION_EFFECTS } from './snapshots/preparationEffects.ts';
 import { reopen, resetSystemUsers } from './stage.ts';
@@ -22,15 +21,8 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
   ...PREPARATION_EFFECTS,
   recreateRestore,
   setExpiry: (work, { member: name, expiry }) => command(work, name, { kind: 'setExpiry', expiry }),
-  startMember: async (work, { member: name, configVersion }) => {
-    const target = member(work, name);
-    const settings = currentSettings(work.state, target);
-    if (target.data === undefined || !lacks(factsOf(work, name), 'dataDirectories'))
-      return publish(work, name, configVersion, { settings });
-    // An older agent would start the member on its old data.
-    await publish(work, name, configVersion, { settings, run: 'stopped' });
-    return failed('Unsupported', upgradeAdvice(target.host, 'dataDirectories'));
-  },
+  startMember: (work, { member: name, configVersion }) =>
+    publish(work, name, configVersion, { settings: currentSettings(work.state, member(work, name)) }),
   stopMember: (work, { member: name, configVersion }) =>
     publish(work, name, configVersion, {
       settings: currentSettings(work.state, member(work, name)),

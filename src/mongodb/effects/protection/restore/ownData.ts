@@ -4,7 +4,6 @@ import { definedFields } from '../../../../base/records.ts';
 import type { DataSource } from '../../../../model/index.ts';
 import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
 import { volumeResult } from '../../../../protocol/comparison.ts';
-import { lacks } from '../../../../protocol/features.ts';
 import type { StepOf } from '../../../plan/core/decisions.ts';
 import { retryOf } from '../../../plan/core/state.ts';
 import { componentOf } from '../../../plan/core/topology.ts';
@@ -12,7 +11,7 @@ import type { RecoveryRefusal } from '../../../plan/protection/backup/catalog/re
 import { copiesOf } from '../../../plan/protection/backup/destinations.ts';
 import { run } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
-import { done, factsOf, failed, member, type Work } from '../../core/work.ts';
+import { done, failed, member, type Work } from '../../core/work.ts';
 import { type ListedCandidate, offerBackup } from '../backup/catalog/imports.ts';
 import { repositoryOf } from '../backup/snapshots/jobs.ts';
 
@@ -83,7 +82,6 @@ export async function compareVolume(work: Work, step: StepOf<'compareVolume'>): 
   const { storage = '', continuous } = work.desired.backup ?? {};
   const target = member(work, step.member);
   const component = componentOf(work.desired, target) ?? work.desired;
-  if (lacks(factsOf(work, step.member), 'continuations')) return done({ comparison: 'unreadable' });
   const repository = await repositoryOf(work, storage).catch(asBelayError);
   if (repository instanceof Error) return failed(repository.code, repository.message);
   const reply = await run(work, step.member, {

@@ -4,7 +4,6 @@ import { hash } from '../../../../base/rng.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { selectionOf } from '../../../../model/kinds/migration.ts';
 import { parseBytes } from '../../../../model/schema/quantity.ts';
-import { type Feature, supports } from '../../../../protocol/features.ts';
 import type { MigrationControls, MigrationJob, MigrationReport } from '../../../../protocol/migration.ts';
 import { awaitsCutover } from '../../core/activity/migration.ts';
 import { type JobState, jobState } from '../../core/agentJob.ts';
@@ -55,17 +54,8 @@ export function wantedJobId(input: Input): string | null {
   return digest([copyId(input), taskOf(state), observed.migrationSecret ?? null, routers]);
 }
 
-/** The feature that the job's agent needs. An older agent would not carry out these settings. */
-export const neededFeature = ({ desired, state }: Pick<Input, 'desired' | 'state'>): Feature =>
-  awaitsCutover(state) && (desired.migration?.ignoreWritesTo || runningCutover(state)?.work.waitsForClients)
-    ? 'cutoverChecks'
-    : 'migration';
-
-export const canRunJob = (input: Input, { member, facts }: MemberView): boolean =>
-  !isRouter(member) &&
-  member.activated !== null &&
-  member.stage !== 'removing' &&
-  supports(facts, neededFeature(input));
+export const canRunJob = ({ member, facts }: MemberView): boolean =>
+  !isRouter(member) && member.activated !== null && member.stage !== 'removing' && facts !== null;
 
 /** The report of the assigned job. Undefined unless its agent is connected. */
 export function jobReport({ state, all }: PlannerInput): MigrationReport | undefined {

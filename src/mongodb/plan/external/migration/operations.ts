@@ -4,7 +4,6 @@ import { valueOr } from '../../../../base/result.ts';
 import { formatDuration, formatList, MINUTE, type Millis } from '../../../../base/units.ts';
 import { DEFAULT_CUTOVER_TIMEOUT } from '../../../../model/kinds/migration.ts';
 import { parseDuration } from '../../../../model/schema/quantity.ts';
-import { lacks, missingFeature } from '../../../../protocol/features.ts';
 import { isLastRound } from '../../../../protocol/migration.ts';
 import { awaitsCutover, bypassesWriteBlock } from '../../core/activity/migration.ts';
 import {
@@ -17,7 +16,6 @@ import {
 import type { Running } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
-import { isRouter } from '../../core/topology.ts';
 import { hasPrimaries } from '../../protection/restore/members.ts';
 import { isExpiryConfirmed } from '../../protection/restore/ttlExpiry.ts';
 import { isCancelled, isVerified, jobReport, runningCutover } from './job.ts';
@@ -105,9 +103,6 @@ export const CUTOVER: OperationRule<'Cutover', 'Cutover'> = {
     if (spec.force && spec.waitForClients)
       return 'force does not wait for clients; remove force or waitForClients';
     if (failure?.resumable === false && !spec.force) return `the migration has failed: ${failure.message}`;
-    const members = input.all.filter(({ member }) => !isRouter(member));
-    if (spec.waitForClients && members.every(({ facts }) => lacks(facts, 'cutoverChecks')))
-      return missingFeature(members, 'cutoverChecks');
     return isVerified(input) ? null : 'the copy has not been verified yet; wait for the condition CaughtUp';
   },
   begin: ({ state }, { spec: { timeout, force = false, waitForClients } }) => {

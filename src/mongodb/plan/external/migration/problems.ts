@@ -2,15 +2,13 @@
 
 import { formatCount, formatList, MINUTE, type Millis } from '../../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
-import { lacks } from '../../../../protocol/features.ts';
 import { LATE_WRITES, type MigrationJobFailure } from '../../../../protocol/migration.ts';
 import { awaitsCutover } from '../../core/activity/migration.ts';
 import type { Block } from '../../core/decisions.ts';
 import { blocked, type PlannerInput } from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
 import { retryOf } from '../../core/state.ts';
-import { isRouter } from '../../core/topology.ts';
-import { isVerified, jobReport, neededFeature, wantedJobId } from './job.ts';
+import { isVerified, jobReport, wantedJobId } from './job.ts';
 
 /** The failures that usually end without the user. */
 const TRANSIENT: readonly string[] = [
@@ -78,20 +76,13 @@ function failureBlock(input: PlannerInput, { code, message, fix, resumable }: Mi
 
 /** Why the copy cannot continue without the user; null if it can. */
 export function migrationBlock(input: PlannerInput): Block | null {
-  const { desired, all } = input;
+  const { desired } = input;
   if (desired.migration === undefined)
     return blocked(
       'MigrationFailed',
       'spec.migration was removed before the cutover, so the data is incomplete and writes are refused',
       editSpec('add spec.migration again', 'spec.migration'),
       ABORT,
-    );
-  const members = all.filter(({ member }) => !isRouter(member));
-  if (members.length > 0 && members.every(({ facts }) => lacks(facts, neededFeature(input))))
-    return blocked(
-      'MigrationFailed',
-      `the agents of ${formatList(members.map(({ member }) => member.name))} are too old to run ${neededFeature(input) === 'migration' ? 'a migration' : 'a migration with ignoreWritesTo'}`,
-      manual('upgrade Belay on the host of at least one of these members'),
     );
   const failure = failureOf(input);
   return failure === undefined || TRANSIENT.includes(failure.code) ? null : failureBlock(input, failure);

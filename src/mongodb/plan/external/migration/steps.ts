@@ -1,7 +1,6 @@
 /** The steps that start, steer and stop the job of a migration. They run beside other work. */
 
 import { equalValues } from '../../../../base/equal.ts';
-import { lacks } from '../../../../protocol/features.ts';
 import type { MigrationReport } from '../../../../protocol/migration.ts';
 import { withAttempt } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
@@ -9,7 +8,7 @@ import { refuse } from '../../core/guard.ts';
 import { withJobSteps } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
-import { assignedJobState, jobReport, neededFeature, wantedControls, wantedJobId } from './job.ts';
+import { assignedJobState, jobReport, wantedControls, wantedJobId } from './job.ts';
 import type { MigrationStep } from './types.ts';
 import { withMigration } from './update.ts';
 
@@ -22,9 +21,7 @@ function hasOtherControls(input: PlannerInput, report: MigrationReport): boolean
 
 function runSteps(input: PlannerInput): readonly MigrationStep[] {
   const { job, failure } = input.state.migration ?? {};
-  const view = input.all.find(({ member }) => member.name === job?.member);
-  if (job === undefined || failure?.resumable === false || lacks(view?.facts, neededFeature(input)))
-    return [];
+  if (job === undefined || failure?.resumable === false) return [];
   const report = jobReport(input);
   const starts = assignedJobState(input, job).kind === 'due';
   const steers = report?.state === 'running' && hasOtherControls(input, report);

@@ -48,7 +48,7 @@ function recordCutover(input: PlannerInput): State {
 
 /** The member after the given one, or else the one with the most memory. Undefined if none can run the job. */
 function nextMember(input: PlannerInput, after: string | undefined): string | undefined {
-  const candidates = input.all.filter((view) => canRunJob(input, view));
+  const candidates = input.all.filter(canRunJob);
   const position = candidates.findIndex(({ member }) => member.name === after);
   const next =
     position < 0
@@ -64,7 +64,7 @@ function nextJob(input: PlannerInput, id: string): AssignedJob | undefined {
   const assignTo = (member: string | undefined): AssignedJob | undefined =>
     member === undefined ? job && { ...job, id } : { id, member, attempts: 0 };
   const view = all.find(({ member }) => member.name === job?.member);
-  const canStay = view !== undefined && canRunJob(input, view);
+  const canStay = view !== undefined && canRunJob(view);
   if (job?.id !== id) return assignTo(canStay ? view.member.name : nextMember(input, undefined));
   // No step could start the job elsewhere.
   if (desired.paused) return job;

@@ -2,7 +2,6 @@
 
 import { hash } from '../../../../base/rng.ts';
 import { archiveFields, archivesIn } from '../../../../protocol/archive.ts';
-import { supports } from '../../../../protocol/features.ts';
 import {
   inPhysicalRestore,
   recoveryLogin,
@@ -29,17 +28,12 @@ const shouldRun = (input: PlannerInput): boolean =>
 
 function goalOf(input: PlannerInput, view: MemberView): MemberGoal {
   const fields: Partial<MemberGoal> = Object.assign({}, ...METHODS.map((method) => method.goal(input, view)));
-  // An older agent would start PBM for any goal that runs.
-  const run = shouldRun(input) && (fields.pbm || supports(view.facts, 'oplogArchive'));
+  const run = shouldRun(input);
   return run ? { ...fields, run } : { ...(fields.pbm && { pbm: true }), run };
 }
 
 /** Changes with all that the agent is sent. It equals the hash of earlier releases, so that an upgrade restarts nothing. */
-function goalHash(
-  { state }: PlannerInput,
-  { facts }: MemberView,
-  { run, pbm, ...archives }: MemberGoal,
-): number {
+function goalHash({ state }: PlannerInput, { run, pbm, ...archives }: MemberGoal): number {
   if (!run) return 0;
   const { rotation, caPem, storagePaths, storageMarkers = [] } = backupState(state);
   return hash(
@@ -49,8 +43,7 @@ function goalHash(
       recoveryLogin(state),
       inPhysicalRestore(state),
       ...(storagePaths ? [storagePaths] : []),
-      // An older agent may drop them from its goal, so it gets the goal again after its upgrade.
-      ...(supports(facts, 'storageMarker') ? storageMarkers : []),
+      ...storageMarkers,
       ...Object.entries({ ...(!pbm && { withoutPbm: true }), ...archives }),
     ]),
   );
@@ -61,7 +54,7 @@ function backupMembers(input: PlannerInput): readonly MemberView[] {
   const { state, observed } = input;
   const sets = backedUpSets(input).filter(({ stage }) => stage === 'ready');
   return input.all.filter(({ member, facts }) => {
-    if (facts === null || observed.backup?.unsupportedHosts.includes(member.host ?? '')) return false;
+    if (facts === null || observed.backup?.simulatedHosts.includes(member.host ?? '')) return false;
     if (pendingOf(state, member.name)?.action === 'deleteRuntime') return false;
     if ((facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0)) return false;
     if (facts.backup !== undefined) return true;
@@ -76,7 +69,7 @@ export function goalSteps(input: PlannerInput): readonly GoalStep[] {
   return backupMembers(input).flatMap((view): GoalStep[] => {
     const { member, facts } = view;
     const goal = goalOf(input, view);
-    const wanted = goalHash(input, view, goal);
+    const wanted = goalHash(input, goal);
     const sent = backupState(input.state).goals[member.name];
     const onDisk = facts?.backup?.goalVersion ?? 0;
     const version =
@@ -88,8 +81,7 @@ export function goalSteps(input: PlannerInput): readonly GoalStep[] {
   });
 }
 
-const pbmHashOf = (input: PlannerInput, view: MemberView): number =>
-  goalHash(input, view, { run: true, pbm: true });
+const pbmHashOf = (input: PlannerInput): number => goalHash(input, { run: true, pbm: true });
 
 /** Notes PBM's part of each current goal, also of one that an earlier release has sent. */
 export function trackGoals(input: PlannerInput): State {
@@ -98,8 +90,8 @@ export function trackGoals(input: PlannerInput): State {
     const sent = goals[view.member.name];
     if (sent === undefined || sent.withoutPbm || sent.pbmHash !== undefined) return [];
     const goal = goalOf(input, view);
-    if (!goal.pbm || !goal.archive || sent.hash !== goalHash(input, view, goal)) return [];
-    return [[view.member.name, { ...sent, pbmHash: pbmHashOf(input, view) }] as const];
+    if (!goal.pbm || !goal.archive || sent.hash !== goalHash(input, goal)) return [];
+    return [[view.member.name, { ...sent, pbmHash: pbmHashOf(input) }] as const];
   });
   return noted.length === 0
     ? input.state
@@ -112,9 +104,7 @@ export function disturbsJob(input: PlannerInput, { member, run, pbm }: GoalStep)
   if (job === null) return false;
   if (!run) return true;
   if (!pbm) return job.task.kind !== 'backup' || job.task.snapshot === undefined;
-  return !input.all.some(
-    (view) => view.member.name === member && goals[member]?.pbmHash === pbmHashOf(input, view),
-  );
+  return goals[member]?.pbmHash !== pbmHashOf(input);
 }
 
 const goalText = (goal: GoalStep | undefined): string =>
@@ -140,7 +130,7 @@ export function hasAcknowledged(input: PlannerInput, view: MemberView): boolean 
   const sent = backupState(input.state).goals[view.member.name];
   const goal = goalOf(input, view);
   return (
-    sent?.hash === goalHash(input, view, goal) &&
+    sent?.hash === goalHash(input, goal) &&
     view.facts?.backup?.acknowledged === sent.version &&
     METHODS.every((method) => method.followsGoal(input, view, goal))
   );

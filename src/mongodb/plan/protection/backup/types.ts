@@ -165,9 +165,8 @@ export interface ObservedBackups {
   /** As in `BackupGoal`. */
   readonly storagePaths?: readonly string[];
   readonly storageMarkers?: readonly StorageMarker[];
-  /** Hosts whose agents cannot run backups. */
-  readonly unsupportedHosts: readonly string[];
-  readonly hostsWithoutSnapshots?: readonly string[];
+  /** Hosts that run the simulator, which has no backups. */
+  readonly simulatedHosts: readonly string[];
   /** A maintenance task that was refused because of a backup and still waits. */
   readonly waitingTask: string | null;
 }

@@ -1,8 +1,7 @@
 /** Whether a collection can be restored, and on which member. */
 
 import { formatBytes } from '../../../../base/units.ts';
-import { isOneCollection, type RestoreNames } from '../../../../model/kinds/restoreNames.ts';
-import { missingFeature, supports } from '../../../../protocol/features.ts';
+import type { RestoreNames } from '../../../../model/kinds/restoreNames.ts';
 import { JOB_MEMORY, type RecoveryReport } from '../../../../protocol/recovery.ts';
 import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
@@ -11,7 +10,7 @@ import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { agentProblems, collationProblems, restoreProblems } from '../restore/checks.ts';
+import { collationProblems, restoreProblems } from '../restore/checks.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import {
   availableMemory,
@@ -37,18 +36,6 @@ export const namesOf = ({ namespaces, restoreAs }: CollectionRequest): RestoreNa
 export const sourceOf = ({ source }: CollectionRequest): RestoreSource | null =>
   source === null || 'unavailable' in source ? null : source;
 
-const canRun = ({ member, facts }: MemberView, request: CollectionRequest): boolean =>
-  (request.time === null || !sourceOf(request)?.continuous || supports(facts, 'oplogArchive')) &&
-  (!(request.replaces || request.replaced) || supports(facts, 'replaceCollections')) &&
-  (request.users === undefined || supports(facts, 'restoreOmissions')) &&
-  (isOneCollection(namesOf(request)) || supports(facts, 'severalCollections')) &&
-  !isRouter(member) &&
-  supports(facts, member.role === 'replicaSet' ? 'recoveryJobs' : 'shardedSnapshots');
-
-/** If one agent has them, only such agents get the job, because an older one would not find their journal. */
-export const hasAtomicSwaps = ({ all }: PlannerInput): boolean =>
-  all.some(({ member, facts }) => !isRouter(member) && supports(facts, 'atomicSwaps'));
-
 /** Checked at admission, and again until the restore begins. */
 export function collectionProblems(
   input: PlannerInput,
@@ -56,12 +43,6 @@ export function collectionProblems(
 ): readonly RestoreProblem[] {
   const source = sourceOf(request);
   const refused = (message: string): readonly RestoreProblem[] => [{ field: 'backup', message }];
-  // An older agent that found the journal would take its steps for those of a copy.
-  const dataMembers = input.all.filter(({ member }) => !isRouter(member));
-  const outdated = request.replaces ? missingFeature(dataMembers, 'replaceCollections') : null;
-  if (outdated !== null) return [{ field: request.replaced ? 'undo' : 'replace', message: outdated }];
-  const withoutUsers = request.users ? missingFeature(dataMembers, 'restoreOmissions') : null;
-  if (withoutUsers !== null) return [{ field: 'users', message: withoutUsers }];
   if (request.replaced)
     return request.pauseExpiry
       ? [
@@ -87,27 +68,21 @@ export function collectionProblems(
     },
     input.desired,
     input.state,
-  ).concat(agentProblems(input.all, request), collationProblems(input, { source, namespaces: [] }));
+  ).concat(collationProblems(input, { source, namespaces: [] }));
   const reporting = input.all.filter(({ facts }) => facts !== null);
   if (problems.length > 0 || reporting.length < input.all.length) return problems;
-  const hasCurrentAgent = dataMembers.some(({ facts }) => supports(facts, 'severalCollections'));
-  const message = hasCurrentAgent ? null : missingFeature(dataMembers, 'severalCollections');
-  if (message !== null && !isOneCollection(namesOf(request))) return [{ field: 'namespaces', message }];
-  const able = reporting.filter((view) => canRun(view, request));
+  const able = reporting.filter(({ member }) => !isRouter(member));
   const [roomiest] = able.toSorted((a, b) => freeSpace(b) - freeSpace(a));
-  if (roomiest === undefined)
-    return reporting.length === 0
-      ? []
-      : refused("the members' agents cannot restore snapshots or read their oplog; upgrade them");
+  if (roomiest === undefined) return [];
   // Another restore may be using the space for now.
   const busy = reporting.some(({ facts }) => facts?.recoveries?.length);
   if (busy) return [];
   const [best] = able
-    .filter((view) => freeSpace(view) >= spaceNeeded(input, source, view))
+    .filter((view) => freeSpace(view) >= spaceNeeded(input, source))
     .sort((a, b) => availableMemory(b) - availableMemory(a) || 0);
   if (best === undefined)
     return refused(
-      `one member needs ${formatBytes(spaceNeeded(input, source, roomiest))} for a temporary copy of snapshot ${source?.name}, and ${roomiest.member.name} has the most with ${formatBytes(freeSpace(roomiest))} free; free or add disk space`,
+      `one member needs ${formatBytes(spaceNeeded(input, source))} for a temporary copy of snapshot ${source?.name}, and ${roomiest.member.name} has the most with ${formatBytes(freeSpace(roomiest))} free; free or add disk space`,
     );
   return hasMemory(input, best, JOB_MEMORY.small)
     ? []
@@ -145,18 +120,15 @@ export function chooseMember(
   const isPrimary = (view: MemberView): number => Number(stateOf(view) === 'PRIMARY');
   const source = sourceOf(request);
   const hasRoom = (view: MemberView): boolean =>
-    freeSpace(view) >= spaceNeeded(input, source, view) && hasMemory(input, view, JOB_MEMORY.small);
+    freeSpace(view) >= spaceNeeded(input, source) && hasMemory(input, view, JOB_MEMORY.small);
   // A swap that has begun needs no temporary mongod either.
   const { active } = input.state.collectionRestore ?? {};
   const needsRoom = request.replaced === undefined && !(active?.uid === request.uid && active.swapping);
-  const needsAtomicSwaps =
-    (request.replaces || request.replaced) && (active?.isAtomic || hasAtomicSwaps(input));
   const isCramped = (view: MemberView): number => Number(!fitsWholeSnapshot(source, view));
   return (
     untried.find((view) => reportOf(view, request.uid) !== undefined) ??
     untried
-      .filter((view) => canRun(view, request) && isHealthy(view, all))
-      .filter(({ facts }) => !needsAtomicSwaps || supports(facts, 'atomicSwaps'))
+      .filter((view) => !isRouter(view.member) && isHealthy(view, all))
       .filter((view) => !needsRoom || hasRoom(view))
       .sort((a, b) => isPrimary(a) - isPrimary(b) || isCramped(a) - isCramped(b))[0]
   );

@@ -5,7 +5,7 @@ import { MINUTE } from '../../../../base/units.ts';
 import type { TtlProgress } from '../../../../protocol/recovery.ts';
 import type { Step, StepOutcome } from '../../core/decisions.ts';
 import type { EndedOperation } from '../../core/operations/types.ts';
-import { operationRefusal, operationWait } from '../../operations.ts';
+import { operationWait } from '../../operations.ts';
 import { applyOutcome, startStep } from '../../steps.ts';
 
 const REQUEST = requested({ ...ref, type: 'ResumeExpiry', restore: 'back' });
@@ -60,13 +60,11 @@ test('without progress, the operation fails with the last error', () => {
   expect(f.result).toMatchObject({ state: 'Failed', message: expect.stringContaining('still building') });
 });
 
-test('the operation waits for its restore, and is refused if no agent can run it', () => {
+test('the operation waits for its restore', () => {
   const f = new Fixture();
   const restore = { uid: 'r', name: 'back', source: null, time: null, namespaces: ['a.b'], restoreAs: 'a.c' };
   f.observed = {};
   const scene = f.scene();
   const observed = { ...scene.observed, collectionRestores: [restore] };
   expect(operationWait({ ...scene, observed }, REQUEST)).toBe('restore back has not ended');
-  f.features = ['pauseExpiry'];
-  expect(operationRefusal(f.scene(), REQUEST)).toContain('upgrade it');
 });

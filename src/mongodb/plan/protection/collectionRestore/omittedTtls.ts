@@ -2,7 +2,6 @@
 
 import { formatCount, formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { OMISSIONS_COLLECTION } from '../../../../model/kinds/restoreOmissions.ts';
-import { missingFeature, supports } from '../../../../protocol/features.ts';
 import type { TtlProgress } from '../../../../protocol/recovery.ts';
 import { refuse } from '../../core/guard.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
@@ -22,7 +21,7 @@ const dataMembers = ({ all }: PlannerInput): readonly MemberView[] =>
 
 /** The agent finds the primary or the router itself. */
 const chooseAgent = (input: PlannerInput): MemberView | undefined =>
-  dataMembers(input).find((view) => supports(view.facts, 'restoreOmissions') && isHealthy(view, input.all));
+  dataMembers(input).find((view) => isHealthy(view, input.all));
 
 const NO_AGENT = 'no healthy member can set the TTLs';
 
@@ -49,11 +48,7 @@ function resultOf(restore: string, progress: TtlProgress): Progress {
 }
 
 export const SET_OMITTED_TTLS: OperationRule<'ResumeExpiry', 'SetTtls'> = {
-  refuse: (input) => {
-    const members = dataMembers(input);
-    const hasCurrentAgent = members.some(({ facts }) => supports(facts, 'restoreOmissions'));
-    return hasCurrentAgent ? null : missingFeature(members, 'restoreOmissions');
-  },
+  refuse: () => null,
   waitFor: (input, { spec }) => {
     const isOpen = input.observed.collectionRestores?.some(({ name }) => name === spec.restore);
     if (isOpen) return `restore ${spec.restore} has not ended`;

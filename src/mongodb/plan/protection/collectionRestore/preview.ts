@@ -8,7 +8,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
 import { describeUndo } from '../restore/outcome.ts';
 import { describeSource, formatTime } from '../restore/source.ts';
-import { chooseMember, hasAtomicSwaps, namesOf, sourceOf } from './checks.ts';
+import { chooseMember, namesOf, sourceOf } from './checks.ts';
 import { replacedBy } from './replaced.ts';
 import { type CollectionSizes, downloadNotes } from './space.ts';
 import { COPYING, PREPARING, SWAPPING } from './status.ts';
@@ -43,10 +43,7 @@ function copySteps(input: PlannerInput, request: CollectionRequest, sizes: Colle
 }
 
 function swapStep(input: PlannerInput, { namespaces, replaced, previousData }: CollectionRequest): Step {
-  const isAtomic = hasAtomicSwaps(input);
-  const keeping = isAtomic
-    ? `copy the current ${formatList(namespaces)} to belay.replaced.* for an undo, which needs their disk space once more`
-    : `set ${formatList(namespaces)} aside as belay.replaced.*`;
+  const keeping = `copy the current ${formatList(namespaces)} to belay.replaced.* for an undo, which needs their disk space once more`;
   const details = [
     ...(previousData === 'Discard' ? [] : [keeping]),
     `rename ${replaced ? 'the earlier collections' : 'the copies'} one after the other`,
@@ -59,9 +56,7 @@ function swapStep(input: PlannerInput, { namespaces, replaced, previousData }: C
     verb: SWAPPING,
     targets: [input.desired.name],
     detail: details.join('; '),
-    impact: isAtomic
-      ? 'operations on each collection can fail, or wait for its open transactions'
-      : 'until the agents are upgraded, each collection looks empty in between, and an upsert starts a counter again',
+    impact: 'operations on each collection can fail, or wait for its open transactions',
     effect: 'Other',
   };
 }

@@ -182,23 +182,11 @@ test.each([
   [{ source: LOGICAL }, {}, 'is not a snapshot'],
   [{ source: LOGICAL, namespaces: ['shop.*'], restoreAs: 'old.*' }, {}, 'is not a snapshot'],
   [{ time: 30_000 }, {}, 'outside the range'],
-  [{}, { features: [] }, 'upgrade them'],
-  [{}, { volume: { id: 'v', totalBytes: GIB, freeBytes: GIB } }, 'free or add disk space'],
+  [{}, { volume: { id: 'v', totalBytes: GIB, freeBytes: MIB } }, 'free or add disk space'],
 ] as const)('refusals: %#', (request, facts, message) => {
   const f = new Fixture(request);
   f.facts(ALL, facts as Partial<MemberFacts>);
   expect(f.status).toMatchObject({ state: 'Failed', message: expect.stringContaining(message) });
-});
-
-test('a database is restored only by an agent that can restore several collections', () => {
-  const names = { namespaces: ['shop.*'], restoreAs: 'old.*' };
-  const [mixed, outdated] = [new Fixture(names), new Fixture(names)];
-  mixed.facts([2], { features: ['recoveryJobs', 'severalCollections'] });
-  expect(mixed.next()).toEqual(['restoreCollection 2']);
-  expect(outdated.status).toMatchObject({
-    state: 'Failed',
-    message: expect.stringContaining('upgrade it, or name one collection'),
-  });
 });
 
 const CRAMPED = { volume: { id: 'v', totalBytes: 9 * GIB, freeBytes: GIB } };
@@ -226,7 +214,6 @@ test.each<[Partial<MemberFacts>, CollectionSizes, RegExp]>([
     /not known in advance, because shop.a cannot be found now.*which orders-1 does not have$/,
   ],
   [SELECTS_FILES, {}, /not known in advance/],
-  [{}, {}, /the whole snapshot of 1 GiB and needs 1.4 GiB.*cannot measure or select/],
 ])('the plan shows the download and the space: %#', (facts, sizes, detail) => {
   const f = new Fixture();
   f.facts(ALL, facts);
@@ -276,15 +263,13 @@ test('the job goes to a member with enough memory, and is refused if there is no
 
 const ENDED = { ...LOGICAL, snapshot: { id: 'abc', filesBytes: GIB }, rangeEndReason: 'a gap' };
 
-test.each<[Partial<CollectionRequest>, string[], RegExp]>([
-  [{ time: 20_000 }, ['oplogPositions'], /^$/],
-  [{ time: 15_000 }, [], /cannot restore to an oplog position/],
-  [{ time: 10_000 }, ['oplogPositions'], /taken in the same second/],
-  [{ time: 21_000 }, ['oplogPositions'], /outside the range/],
-  [{ time: 20_000, source: ENDED }, ['oplogPositions'], /ends in that second/],
-])('a position needs a current agent and a second inside the range: %#', (change, features, message) => {
+test.each<[Partial<CollectionRequest>, RegExp]>([
+  [{ time: 20_000 }, /^$/],
+  [{ time: 10_000 }, /taken in the same second/],
+  [{ time: 21_000 }, /outside the range/],
+  [{ time: 20_000, source: ENDED }, /ends in that second/],
+])('a position needs a second inside the range: %#', (change, message) => {
   const f = new Fixture({ increment: 7, ...change });
-  f.facts(ALL, { features: ['recoveryJobs', ...features] });
   expect(collectionProblems(f.scene(), f.request)[0]?.message ?? '').toMatch(message);
 });
 
@@ -375,12 +360,6 @@ test.each([
     expect(f.scene().state.replacedCollections).toMatchObject([{ until: f.now + DAY }]);
   },
 );
-
-test('a replacement needs a current agent on every member', () => {
-  const f = new Replacement();
-  f.facts([2], { features: ['recoveryJobs', 'severalCollections'] });
-  expect(collectionProblems(f.scene(), f.request)).toMatchObject([{ field: 'replace' }]);
-});
 
 /** A request for a time that both storages reach, unless the main one's range ends earlier. */
 function twoStorages({ problem = '', restorableUntil = 20_000 } = {}): Partial<CollectionRequest> {

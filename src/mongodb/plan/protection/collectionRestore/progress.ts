@@ -23,7 +23,6 @@ import {
   chooseMember,
   collectionProblems,
   databaseObstacle,
-  hasAtomicSwaps,
   NO_MEMBER,
   reportOf,
   requestIdOf,
@@ -183,8 +182,7 @@ function begin(input: PlannerInput, request: CollectionRequest): ActiveCollectio
       `expired: it could not start within ${formatDuration(startWithinMillis)}${reason ? ` (${reason})` : ''}`,
     );
   if (reason !== null) return null;
-  const kind = request.replaces && hasAtomicSwaps(input) && { isAtomic: true as const };
-  return reassign(input, request, { ...kind, uid, startedAt: now, member: null, attempts: 0, failures: {} });
+  return reassign(input, request, { uid, startedAt: now, member: null, attempts: 0, failures: {} });
 }
 
 /** Remembers that the swap has begun, because the job's report goes with its agent. */

@@ -17,7 +17,6 @@ import {
   totalSize,
 } from '../../../../protocol/copySpace.ts';
 import type { CollectionFiles } from '../../../../protocol/diskUsage.ts';
-import { lacks, limitation, missingFeature } from '../../../../protocol/features.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -47,13 +46,8 @@ const sum = (sizes: readonly Bytes[]): Bytes => sizes.reduce((total, size) => to
 /** The replica sets of a sharded cluster are recovered one after the other. */
 const spaceFor = (sizes: readonly Bytes[]): Bytes => Math.max(0, ...sizes) + SPACE_MARGIN;
 
-/** Why it is known in advance that this member downloads the whole snapshot; null if it selects files. */
-function wholeSnapshotReason(
-  { desired }: PlannerInput,
-  source: RestoreSource | null,
-  view: MemberView | undefined,
-): string | null {
-  if (view && lacks(view.facts, 'partialSnapshots')) return limitation(view.member.host, 'partialSnapshots');
+/** Why it is known in advance that the job downloads the whole snapshot; null if it selects files. */
+function wholeSnapshotReason({ desired }: PlannerInput, source: RestoreSource | null): string | null {
   const problems = source?.replicaSets.map(({ fileLayout }) =>
     partialSnapshotProblem(desired.version, fileLayout),
   );
@@ -61,8 +55,8 @@ function wholeSnapshotReason(
 }
 
 /** The space that a member needs to begin. Only its job learns the size of the selected files, and checks the space for them. */
-export const spaceNeeded = (input: PlannerInput, source: RestoreSource | null, view: MemberView): Bytes =>
-  wholeSnapshotReason(input, source, view) === null ? SPACE_MARGIN : spaceFor(setSizes(source));
+export const spaceNeeded = (input: PlannerInput, source: RestoreSource | null): Bytes =>
+  wholeSnapshotReason(input, source) === null ? SPACE_MARGIN : spaceFor(setSizes(source));
 
 /** Whether the member would have room for the whole snapshot. */
 export const fitsWholeSnapshot = (source: RestoreSource | null, view: MemberView): boolean =>
@@ -120,10 +114,9 @@ export function copyWarnings(
     copiesOfEach,
   );
   const ownHost = view && memberHost(view.member);
-  const isWhole = wholeSnapshotReason(input, source, view) !== null;
+  const isWhole = wholeSnapshotReason(input, source) !== null;
   const download =
     Math.max(0, ...(isWhole ? setSizes(source) : files.map(({ bytes }) => bytes))) + replayBytes;
-  const outdated = view && missingFeature([view], 'copyGuard');
   const warningsFor = ({ replicaSet }: CopySpace): readonly string[] => {
     const { members, unmeasured } = replicaSet;
     const shortages = disksOf(members.map((member) => needOn(member, size))).flatMap(
@@ -141,7 +134,7 @@ export function copyWarnings(
         : [`the disk space of ${formatList(unmeasured)} could not be checked`]),
     ];
   };
-  return [...(outdated ? [outdated] : []), ...copies.flatMap(warningsFor)];
+  return copies.flatMap(warningsFor);
 }
 
 /** For the plan of a restore on this member. */
@@ -157,7 +150,7 @@ export function downloadNotes(
   const snapshot = setSizes(source);
   const wholeSpace = formatBytes(spaceFor(snapshot));
   const replay = replayBytes > 0 ? [`replaying the oplog needs up to ${formatBytes(replayBytes)} more`] : [];
-  const reason = wholeSnapshotReason(input, source, view);
+  const reason = wholeSnapshotReason(input, source);
   if (reason !== null)
     return [
       `downloads the whole snapshot of ${formatBytes(sum(snapshot))} and needs ${wholeSpace} of disk space, because ${reason}`,
@@ -178,7 +171,7 @@ export function downloadNotes(
 export const fallbackNotes = (report: RecoveryReport | undefined): readonly string[] =>
   report?.download?.fallbacks ?? [];
 
-/** For the result of a job. Agents before 0.5.0 do not report their download. */
+/** For the result of a job. */
 export function downloadedNotes(source: RestoreSource | null, report: RecoveryReport): readonly string[] {
   if (report.download === undefined) return [];
   const [bytes, total] = [report.download.bytes, sum(setSizes(source))].map((size) => formatBytes(size));

@@ -41,8 +41,6 @@ export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> 
   readonly waitingSince?: Millis;
   /** The job has begun to swap the collections. */
   readonly swapping?: true;
-  /** Only an agent with the feature `atomicSwaps` may continue it. */
-  readonly isAtomic?: true;
   /** The source with which the job was last sent, if several storages have the data. */
   readonly source?: SourceStatus;
   /** The sources in which a job has found damage. */

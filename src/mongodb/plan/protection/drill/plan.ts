@@ -30,7 +30,6 @@ import { patchedVersion } from '../../../../model/kinds/patches.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import type { HostFacts } from '../../../../protocol/facts.ts';
-import { supports } from '../../../../protocol/features.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { blamesBackup } from '../backup/catalog/failedRestores.ts';
 import { timeOf, timeText } from '../backup/catalog/restorePoints.ts';
@@ -210,16 +209,15 @@ function create(input: DrillInput, name: string): DrillAction {
   }
   if (status.scratchSpec !== undefined) return fail(input, 'the database was deleted');
   const allowed = spec.hosts ?? hostsOf(source);
-  const { snapshot, continuous, sizeBytes = 0 } = chosen.value.status;
+  const { snapshot, sizeBytes = 0 } = chosen.value.status;
   const needed =
     (snapshot ? snapshot.restoredBytes + SNAPSHOT_MARGIN : DISK_FACTOR * sizeBytes) + DISK_RESERVE;
   const hosts = input.hosts
     .filter((host) => (allowed.length === 0 || allowed.includes(host.name)) && host.diskFreeBytes >= needed)
-    .filter((host) => !continuous || supports(host, 'oplogArchive'))
     .map((host) => host.name);
   if (hosts.length > 0) return { kind: 'createScratch', name, spec: scratchSpec(input, chosen.value, hosts) };
   return report(input, {
-    message: `waiting for a connected host (${allowed.join(', ') || 'any'}) with ${formatBytes(needed)} of free disk space${continuous ? ' and an agent that can read the oplog archive' : ''}`,
+    message: `waiting for a connected host (${allowed.join(', ') || 'any'}) with ${formatBytes(needed)} of free disk space`,
   });
 }
 

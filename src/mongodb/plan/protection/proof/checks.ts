@@ -1,7 +1,6 @@
 /** Whether a proof can run, and on which member. */
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { formatBytes } from '../../../../base/units.ts';
-import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
 import { JOB_MEMORY, MEMORY_RESERVE, PROOF_RESERVE } from '../../../../protocol/recovery.ts';
 import { restoreStopsBackups } from '../../core/activity/restore.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
@@ -47,7 +46,6 @@ export function provableSource(input: PlannerInput, backup: BackupRequest): Resu
 /** The messages have no current figures, which would change the status at every reconcile. */
 function memberObstacle(input: PlannerInput, view: MemberView, storage: string): string | null {
   const { member, facts } = view;
-  if (lacks(facts, 'proofs')) return upgradeAdvice(member.host, 'proofs');
   if (facts === null || !isHealthy(view, input.all)) return `${member.name} is not healthy`;
   if (availableMemory(view) < NEEDED_MEMORY)
     return `${member.name} has less than ${formatBytes(NEEDED_MEMORY)} of memory available; ${memoryRemedy(input, view)}`;

@@ -44,12 +44,12 @@ test.each<[string, (db: Proving) => void]>([
 
 test('of the snapshots from before proofs began, only the newest is proven', () => {
   const db = new Proving();
-  db.features = db.features.filter((feature) => feature !== 'proofs');
+  db.facts = { volume: { id: 'v', totalBytes: 1, freeBytes: 1 } };
   db.state = { ...db.state, proofs: { results: [] } };
   db.snapshot('main');
   db.wait(1.5 * DAY);
-  expect(db.summary).toMatchObject({ state: 'NotProven', message: expect.stringContaining('upgrade it') });
-  db.features = [...db.features, 'proofs'];
+  expect(db.summary).toMatchObject({ state: 'NotProven', message: expect.stringContaining('disk space') });
+  db.facts = {};
   expect(db.prove()).toEqual(['1 on 1']);
 });
 

@@ -89,7 +89,6 @@ test.each<[string, Partial<RehearsalSpec>, (f: Fixture) => unknown]>([
   ['runs no member of orders', { host: 'elsewhere' }, () => {}],
   ['belay backup create orders --type snapshot', {}, (f) => f.backups.splice(0)],
   ['with FCV 7.0, and orders now runs', {}, (f) => f.snapshot('7.0')],
-  ['upgrade it', {}, (f) => f.facts(ALL, { features: [] })],
   [
     'needs 1.5 GiB for the copy',
     {},

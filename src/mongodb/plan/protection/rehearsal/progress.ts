@@ -3,7 +3,6 @@
 
 import { equalValues } from '../../../../base/equal.ts';
 import { formatCount, formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
-import { supports } from '../../../../protocol/features.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { type JobState, jobState, recoveryOf, withAttempt } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
@@ -140,9 +139,7 @@ function stepOf(input: PlannerInput, view: MemberView): RehearsalStep | null {
   if (stale !== undefined) return { kind: 'removeRehearsalJob', member, requestId: stale.requestId };
   // The job restores the profilers too, unless its host is lost.
   if (active === undefined)
-    return sampled.includes(member) && view.database !== null && supports(view.facts, 'rehearsals')
-      ? { kind: 'endSampling', member }
-      : null;
+    return sampled.includes(member) && view.database !== null ? { kind: 'endSampling', member } : null;
   if (active.setup.member !== member || jobOf(input, active, view).kind !== 'due') return null;
   const source = snapshotNamed(input, active.setup.backup);
   return source && { kind: 'startRehearsal', member, uid: active.uid, source };

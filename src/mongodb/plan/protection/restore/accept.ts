@@ -6,11 +6,10 @@ import { adoptionObstacle, ownerManages, staysWithOwner } from '../../core/activ
 import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { storageOf } from '../backup/catalog/backups.ts';
-import { agentProblems, collationProblems, restoreProblems } from './checks.ts';
+import { collationProblems, restoreProblems } from './checks.ts';
 import { safetySource, safetyType, setWithoutCopy } from './kept.ts';
 import { methodRestoreObstacle, restoreMethodOf } from './methods.ts';
 import { keptFor } from './state.ts';
-import { expiryProblem } from './ttlExpiry.ts';
 import type { AcceptedRestore, RestoreProblem, RestoreRequest } from './types.ts';
 import { noPreviousData } from './undoRefusal.ts';
 
@@ -22,13 +21,10 @@ export function acceptRestore(
   if (staysWithOwner(input)) return err([{ field: 'backup', message: notInPlace(input) }]);
   const adopting = adoptionObstacle(input.state, input.desired) ?? methodRestoreObstacle(input);
   if (adopting !== null) return err([{ field: 'backup', message: adopting }]);
-  const cannotPause = expiryProblem(input, request);
-  if (cannotPause !== null) return err([cannotPause]);
   const resolved = resolveUndo(input, request);
   const { source } = resolved;
   const problems = [
     ...restoreProblems(resolved, input.desired, input.state),
-    ...agentProblems(input.all, resolved),
     ...collationProblems(input, resolved),
   ];
   if (problems.length > 0 || (source !== null && 'unavailable' in source))

@@ -3,11 +3,9 @@
 import { formatPosition, timestampOf } from '../../../../base/oplogPosition.ts';
 import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import { describeConflict } from '../../../../model/mongodb/collation.ts';
-import { missingFeature } from '../../../../protocol/features.ts';
 import { icuOf, memberWithOtherIcu } from '../../core/collation.ts';
-import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { groupsOf, isRouter } from '../../core/topology.ts';
+import { groupsOf } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { precedes, uncertainTimeProblem } from '../backup/catalog/restorePoints.ts';
 import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
@@ -109,16 +107,6 @@ function positionProblem(source: RestoreSource, { time, increment, skipChecks }:
   if (time === restorableUntil && rangeEndReason !== undefined)
     return `the range of snapshot ${name} ends in that second: ${rangeEndReason}; restore to the time ${formatTime(time)} instead`;
   return timeProblem(source, time, 'oplogPosition');
-}
-
-/** An older agent would restore to the start of the position's second. */
-export function agentProblems(
-  members: readonly MemberView[],
-  { increment }: Pick<Request, 'increment'>,
-): readonly RestoreProblem[] {
-  const dataMembers = members.filter(({ member }) => !isRouter(member));
-  const message = increment === undefined ? null : missingFeature(dataMembers, 'oplogPositions');
-  return message === null ? [] : [{ field: 'oplogPosition', message }];
 }
 
 /** A selective restore passes if the backup names all its collated objects, and none is selected. */

@@ -1,10 +1,7 @@
 /** The interface of a restore method, and the parts from which it builds its procedure. `methods.ts` lists the methods. */
 import type { Result } from '../../../../base/result.ts';
-import { lacks } from '../../../../protocol/features.ts';
 import { damageOf } from '../../core/activity/restore.ts';
-import { stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { isRouter } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { archiveObstacle, failureIn, isArchiving } from '../backup/archive/archive.ts';
 import { hasPrimaries } from './members.ts';
@@ -98,19 +95,13 @@ export const canSaveArchive: Condition = (_, input) =>
 
 export const SAVE_ARCHIVE = when(canSaveArchive, 'saveArchive');
 
-/** The agents that would run the check support it. */
-export const canCheck: Condition = (_, { all }) =>
-  !all.some(
-    (view) => (isRouter(view.member) || stateOf(view) === 'PRIMARY') && lacks(view.facts, 'restoreChecks'),
-  );
-
 /** A rollback returns to data that may have had inconsistencies of its own. */
 export const wantsCheck = ({ skipChecks, failure }: ActiveRestore): boolean =>
   !skipChecks && failure === undefined;
 
-export const CHECK_RESULT = when(canCheck, ...when(wantsCheck, 'checkResult'));
+export const CHECK_RESULT = when(wantsCheck, 'checkResult');
 
-export const SETTINGS_AND_CHECK: Stages = [...when(canCheck, 'restoreSettings'), ...CHECK_RESULT];
+export const SETTINGS_AND_CHECK: Stages = ['restoreSettings', ...CHECK_RESULT];
 
 export const UNBLOCK_WRITES = when(
   (restore, input) => hasBlockedWrites(restore, input) && !isDamaged(restore, input),

@@ -17,7 +17,7 @@ import {
   type RestoreMethod,
 } from './method.ts';
 import { PBM_RESTORE } from './pbm/method.ts';
-import { pbmSavesLastWrites, SAVE_OPLOG } from './pbm/procedures.ts';
+import { canSaveOplog, SAVE_OPLOG } from './pbm/procedures.ts';
 import { PBM_STAGES } from './pbm/stages.ts';
 import { snapshotRestore } from './snapshots/method.ts';
 import type { ActiveRestore, RestoreSource, RestoreStage } from './types.ts';
@@ -34,7 +34,7 @@ const archiveSavesLastWrites: Condition = (restore, input) =>
 
 /** Whether those stages can be expected to save them. */
 const savesLastWrites: Condition = (restore, input) =>
-  isContinuous(input) ? archiveSavesLastWrites(restore, input) : pbmSavesLastWrites(restore, input);
+  isContinuous(input) ? archiveSavesLastWrites(restore, input) : canSaveOplog(restore, input);
 
 /** Why no restore may run at all. Each one resets PBM's configuration, which an adopted replica set may own. */
 export const methodRestoreObstacle = restoreClaimObstacle;

@@ -1,7 +1,6 @@
 /** Whether the archive can continue across a restore, and from where. */
 
 import { databaseOf } from '../../../../protocol/backupDirectory.ts';
-import { missingFeature } from '../../../../protocol/features.ts';
 import type { State } from '../../core/inputs/state.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { destinationNames } from '../backup/destinations.ts';
@@ -19,7 +18,7 @@ export function continuationObstacle(input: PlannerInput, { source }: AcceptedRe
   if (source && !source.continuous) return `backup ${source.name} is not a snapshot of a recovery window`;
   // That database's retention would have to keep it.
   if (source && !isOwnData(input.state, source)) return `backup ${source.name} belongs to another database`;
-  return missingFeature(input.all, 'continuations');
+  return null;
 }
 
 /** `state` is that after the switch. `target` has the prepared or kept directories, if the members get any. */

@@ -28,7 +28,7 @@ test('a restore succeeds with a warning if the default concerns cannot be set', 
 });
 
 test.each([[null], [0], [2]])(
-  'a restore warns about unsaved oplog only if a member has just died: %s',
+  'a restore warns about unsaved oplog only if the primary has just died: %s',
   (dead) => {
     const f = new BackupFixture({ pitr: true });
     f.inventory = {
@@ -41,9 +41,9 @@ test.each([[null], [0], [2]])(
         .scene()
         .observed.members.map((m, i) => (i === dead ? { ...m, connected: false, facts: null } : m)),
     };
-    expect(describeLoss(f.scene(), REQUEST).includes('saved oplog')).toBe(dead !== null);
+    expect(describeLoss(f.scene(), REQUEST).includes('saved oplog')).toBe(dead === 0);
     f.state = withRestore(f.state, { active: newRestore(REQUEST, f.now) });
-    expect(f.scene().state.restore?.active?.warnings ?? []).toHaveLength(dead === null ? 0 : 1);
+    expect(f.scene().state.restore?.active?.warnings ?? []).toHaveLength(dead === 0 ? 1 : 0);
   },
 );
 

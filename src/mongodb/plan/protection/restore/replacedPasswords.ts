@@ -1,7 +1,6 @@
 /** The users whose passwords in the restored data may have been replaced since. Agents disable these until Belay has set the current ones. */
 
 import type { Millis } from '../../../../base/units.ts';
-import { lacks } from '../../../../protocol/features.ts';
 import { dataAccessUsers } from '../../changes/users/dataAccess.ts';
 import { systemPrefix } from '../../core/activity/adoption.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -51,8 +50,6 @@ export function replacedPasswords(
   onShard = false,
 ): { readonly replacedPasswords?: readonly string[] } {
   if (restore.failure !== undefined || restore.namespaces.length > 0) return {};
-  // A primary that kept a password which is still current would not write it again for the others.
-  if (input.all.some(({ facts }) => lacks(facts, 'replacedPasswords'))) return {};
   const time = timeOfUsers(input, restore);
   const users = [
     ...systemUsers(input, restore, time),

@@ -11,7 +11,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { initialState } from '../../core/state.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { desiredFrom } from '../../spec/desired.ts';
-import { outdatedAgent, snapshotRefusal } from '../backup/snapshots/snapshots.ts';
+import { snapshotRefusal } from '../backup/snapshots/snapshots.ts';
 import { acceptRestore } from './accept.ts';
 import { restoreProblems } from './checks.ts';
 import { specForBackup } from './cloneSpec.ts';
@@ -39,7 +39,6 @@ const LOGICAL: RestoreSource = {
 };
 const SNAPSHOT: RestoreSource = { ...LOGICAL, snapshot: { id: 'abc', filesBytes: 10 * GIB } };
 const CLUSTER = sharded({ version: '8.0.23' });
-const OLD_AGENT: Partial<MemberFacts> = { features: ['dataDirectories', 'recoveryJobs'] };
 const disk = (freeBytes: number): Partial<MemberFacts> => ({
   volume: { id: 'v', totalBytes: 100 * GIB, freeBytes, usedBytes: 50 * GIB },
 });
@@ -148,17 +147,4 @@ test.each([undefined, 'Discard'] as const)(
 test('a clone without room is not told to clone', () => {
   const state = withRestore(running(CLUSTER), { initialRestore: 'queued' });
   expect(refusal(inputOf(CLUSTER, disk(GIB), state))).toMatch(/; free or add disk space$/);
-});
-
-test('an old agent neither takes nor restores it until it is upgraded, and restores a logical backup', () => {
-  const [old, upgraded] = [inputOf(CLUSTER, OLD_AGENT), inputOf(CLUSTER)];
-  expect(outdatedAgent(old)?.message).toBe('the agent on db1 cannot take snapshots; upgrade it');
-  expect(refusal(old)).toBe(
-    'the agent on db1 cannot restore the snapshots of a sharded cluster; upgrade it, or restore a logical backup',
-  );
-  expect([outdatedAgent(upgraded), refusal(upgraded), refusal(old, { source: LOGICAL })]).toEqual([
-    null,
-    null,
-    null,
-  ]);
 });

@@ -4,8 +4,6 @@ import { formatPoint, type RestorePoint } from '../../../../base/oplogPosition.t
 import { periodAround } from '../../../../base/uncertainTimes.ts';
 import { type Bytes, type Millis, SECOND } from '../../../../base/units.ts';
 import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
-import { lacks } from '../../../../protocol/features.ts';
-import type { MemberView } from '../../core/interpret.ts';
 import { type ComponentKey, groupsOf } from '../../core/topology.ts';
 import type { Desired } from '../../core/types.ts';
 import { endPointOf, startPointOf, uncertainPeriodsOf } from '../backup/catalog/restorePoints.ts';
@@ -36,17 +34,12 @@ export function restoredUntil({ restoreTo, uncertain = [] }: RestoreSource, time
 }
 
 /** The fields of a recovery job that say how much oplog it replays. */
-export function replayTargetOf(
-  { latest }: RestoreSource,
-  { time, increment }: Pick<RestoreRequest, 'time' | 'increment'>,
-  members: readonly MemberView[],
-): { readonly time?: Millis; readonly increment?: number } {
+export function replayTargetOf({ time, increment }: Pick<RestoreRequest, 'time' | 'increment'>): {
+  readonly time?: Millis;
+  readonly increment?: number;
+} {
   if (time === null) return {};
-  if (increment === undefined) return { time };
-  // An older agent needs an entry at or after the position. The last one is normally the archiver's own note.
-  const isLatest = increment > 0 && time === latest?.time && increment === latest.increment;
-  const needsEntry = isLatest && members.some(({ facts }) => lacks(facts, 'lastPosition'));
-  return { time, increment: needsEntry ? increment - 1 : increment };
+  return increment === undefined ? { time } : { time, increment };
 }
 
 /** A Backup as the source of a restore. */

@@ -5,7 +5,6 @@ import { DAY, formatList, formatMoment, MINUTE, type Millis } from '../../../../
 import { manual } from '../../../../model/remedies/remedy.ts';
 import { parseDirectory } from '../../../../protocol/backupDirectory.ts';
 import { EPOCH_STEP } from '../../../../protocol/dataDirectory.ts';
-import { lacks } from '../../../../protocol/features.ts';
 import {
   assignedTerm,
   awaitsTerm,
@@ -110,9 +109,8 @@ function endRaises(input: PlannerInput): State {
     const isGone = !state.replicaSets.some(({ name }) => name === replicaSet);
     const { facts, database } = primaryOf(viewsOfSet(input, replicaSet)) ?? {};
     if (isGone || (database?.term ?? 0) >= term) return withoutRaise(state, replicaSet);
-    // The simulator lacks the second feature, and its terms cannot be raised either.
-    const isUnable = lacks(facts, 'dataDirectories') || lacks(facts, 'backups');
-    return isUnable || keepsFailing(state, 'raiseTerm', replicaSet)
+    // The simulator's terms cannot be raised.
+    return facts?.simulated || keepsFailing(state, 'raiseTerm', replicaSet)
       ? withClients(withoutRaise(state, replicaSet), { unraisedAt: input.now })
       : state;
   }, input.state);

@@ -4,7 +4,7 @@ import type { MemberFacts } from '../../../../protocol/facts.ts';
 import { configInputs } from '../../core/configInputs.ts';
 import { finish } from './outcome.ts';
 import { newRestore, withExpiry, withRestore } from './state.ts';
-import { expiryProblem, expiryWarnings, planTtlExpiry, trackExpiry } from './ttlExpiry.ts';
+import { planTtlExpiry, trackExpiry } from './ttlExpiry.ts';
 
 const REQUEST = { uid: 'r', name: 'back', source: null, time: null, namespaces: [], pauseExpiry: true };
 
@@ -17,16 +17,6 @@ function inputWith(facts: Partial<MemberFacts>) {
   }));
   return { ...input, all };
 }
-
-test('an agent that cannot pause expiry refuses the restore, and is named if it joins later', () => {
-  const input = inputWith({ features: [] });
-  expect(expiryProblem(input, REQUEST)?.message).toContain('upgrade it');
-  expect(
-    expiryWarnings({ ...input, state: withExpiry(input.state, true, 1) })
-      .map(({ message }) => message)
-      .join(),
-  ).toContain('needs an upgrade');
-});
 
 test('a restore pauses every member before its own steps, and a rollback ends that pause', () => {
   const input = inputWith({ features: ['pauseExpiry'] });

@@ -1,6 +1,5 @@
 /** Keeps the TTL monitor off from a restore with `pauseExpiry` until a ResumeExpiry operation, and during a migration. */
 
-import { lacks, missingFeature, supports } from '../../../../protocol/features.ts';
 import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import { expiryGoal } from '../../core/activity/restore.ts';
 import { type MemberView, stateOf } from '../../core/interpret.ts';
@@ -10,14 +9,8 @@ import { act, backingOff, type Planner, type PlannerInput, verdict } from '../..
 import { type ProblemDraft, problem } from '../../core/problems.ts';
 import type { State } from '../../core/types.ts';
 import { withExpiry, withRestore } from './state.ts';
-import type { RestoreProblem, RestoreRequest } from './types.ts';
 
 type Input = Pick<PlannerInput, 'state' | 'desired' | 'all'>;
-
-export function expiryProblem({ all }: Input, { pauseExpiry }: RestoreRequest): RestoreProblem | null {
-  const message = pauseExpiry ? missingFeature(all, 'pauseExpiry') : null;
-  return message === null ? null : { field: 'pauseExpiry', message };
-}
 
 /** Pauses expiry when a restore begins, and follows a decision of the members that the state has lost. */
 export function trackExpiry({ state, all, now }: PlannerInput): State {
@@ -34,12 +27,7 @@ export function trackExpiry({ state, all, now }: PlannerInput): State {
 /** A member without a config gets the goal with its first one. */
 function isBehind(state: State, { member, facts }: MemberView): boolean {
   const goal = expiryGoal(state, member);
-  return (
-    goal !== undefined &&
-    facts?.assigned !== undefined &&
-    supports(facts, 'pauseExpiry') &&
-    facts.expiry?.at !== goal.at
-  );
+  return goal !== undefined && facts?.assigned !== undefined && facts.expiry?.at !== goal.at;
 }
 
 /** Runs before the steps of a restore. Only a primary deletes documents, so no other member holds the restore up. */
@@ -71,14 +59,11 @@ const unconfirmed = ({ state, all }: Input): readonly MemberView[] =>
     );
   });
 
-export const isExpiryConfirmed = (input: Input): boolean =>
-  !unconfirmed(input).some(({ facts }) => supports(facts, 'pauseExpiry'));
+export const isExpiryConfirmed = (input: Input): boolean => unconfirmed(input).length === 0;
 
 export function expiryWarnings(input: Input): readonly ProblemDraft[] {
   if (!input.state.restore?.expiry?.paused || awaitsCutover(input.state)) return [];
-  const others = unconfirmed(input).map(({ member, facts }) =>
-    lacks(facts, 'pauseExpiry') ? `${member.name} (its agent needs an upgrade)` : member.name,
-  );
+  const others = unconfirmed(input).map(({ member }) => member.name);
   const except = others.length === 0 ? '' : `, which is not confirmed on ${others.join(', ')}`;
   return [
     problem('ExpiryPaused', `expiry is paused since a restore${except}: TTL indexes delete no documents`, {

@@ -7,7 +7,6 @@ import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../../engine/status.ts';
 import { nextUsage } from '../../../../../model/kinds/storageUsage.ts';
-import { lacks, supports, upgradeAdvice } from '../../../../../protocol/features.ts';
 import type { StorageTarget } from '../../../../../protocol/storage.ts';
 import type { ResticTrial, StorageResult, StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import { isUnfinished, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
@@ -196,7 +195,6 @@ export class StorageChecks implements Reconciler {
         ...sizeWarnings(backups.length),
         ...verdict.warnings,
         ...lockWarnings(object, locks),
-        ...this.#limitWarnings(object, users),
         ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
           ? [
               'the Secret in spec.encryption does not exist or lacks the key, so no snapshot can be taken or restored',
@@ -241,13 +239,6 @@ export class StorageChecks implements Reconciler {
     return succeeded(result).found.some(({ backups }) => backups.some(({ type }) => type === 'snapshot'));
   }
 
-  #limitWarnings({ spec }: StorageObject, users: readonly StorageUser[]): readonly string[] {
-    if (spec.type !== 'SFTP' || spec.maxConnections === undefined) return [];
-    return [...new Set(storageHosts({ users }))]
-      .filter((host) => lacks(this.#deps.agents.host(host)?.facts, 'sftpConnections'))
-      .map((host) => upgradeAdvice(host, 'sftpConnections'));
-  }
-
   /** Asks every host, unless they all saw the marker a moment ago. */
   async #survey(
     object: StorageObject,
@@ -255,13 +246,11 @@ export class StorageChecks implements Reconciler {
     backups: readonly BackupObject[],
     now: Millis,
   ): Promise<ComparedSurvey> {
-    const { storages, agents, informer } = this.#deps;
+    const { storages, informer } = this.#deps;
     const { namespace, name, uid, generation, annotations } = object.metadata;
     const root = withoutMarker(await storages.resolve(namespace, name, ''));
     const preferred = storageHosts({ users });
-    const hosts = (await storages.hostsFor({ kind: 'check', storage: root }, preferred)).filter((host) =>
-      supports(agents.host(host)?.facts, 'storageMarker'),
-    );
+    const hosts = await storages.hostsFor({ kind: 'check', storage: root }, preferred);
     const others = earlierDestinations(informer, object, users);
     const inputs = JSON.stringify([
       others.map(({ object: { metadata, status } }) => [metadata.uid, metadata.generation, status?.phase]),
@@ -351,7 +340,7 @@ export class StorageChecks implements Reconciler {
     candidates: readonly BackupObject[],
   ): Promise<Listing> {
     const { metadata } = object;
-    const { storages, backupIndex, agents, informer } = this.#deps;
+    const { storages, backupIndex, informer } = this.#deps;
     const awaited = this.#awaitingLastWrites(expected);
     const sought = [...expected, ...candidates];
     const snapshots = hasSnapshots(sought) && {
@@ -365,12 +354,7 @@ export class StorageChecks implements Reconciler {
       )
       .catch(nullIfNoHost);
     const stored = folderIn(result);
-    // An older agent does not look for the marker, so a directory without backups may only lack its mount.
-    const unsure =
-      !stored?.backups.length &&
-      'marker' in storage &&
-      lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
-    if (stored === null || unsure) return notListed(object, expected, NO_HOST);
+    if (stored === null) return notListed(object, expected, NO_HOST);
     const others = candidates.length === 0 ? [] : backupsAmong(backupIndex.usersOf(metadata));
     const database = sought[0] && informer.get(databaseKeyOf(sought[0]));
     const isArchiving = database?.status?.backup?.pitr === 'Running';

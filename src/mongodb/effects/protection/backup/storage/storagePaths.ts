@@ -1,8 +1,6 @@
-import type { Agents } from '../../../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../../../../engine/informer.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
-import { supports } from '../../../../../protocol/features.ts';
 import type { Configured } from '../../../../plan/core/cluster.ts';
 import type { ObservedBackups } from '../../../../plan/protection/backup/types.ts';
 import type { StorageObject } from '../catalog/objects.ts';
@@ -10,7 +8,7 @@ import { folderOf, identityOf, markerFileOf } from './storages.ts';
 
 /** The directories that a database's pbm-agents may use: its own, and the source's during a restore. */
 export function observeDirectories(
-  { agents, informer }: { readonly agents: Agents; readonly informer: Informer },
+  { informer }: { readonly informer: Informer },
   { desired, state }: Configured,
   own: readonly StorageObject[],
 ): Pick<ObservedBackups, 'storagePaths' | 'storageMarkers'> {
@@ -34,10 +32,9 @@ export function observeDirectories(
       return file === undefined || (source && !identityOf(storage)?.confirmed) ? [] : { path, file, main };
     })
     .sort((a, b) => (a.file < b.file ? -1 : Number(a.file > b.file)));
-  // An older agent would drop the paths from its goal, and lack them after its upgrade. A dedicated host has nothing to hide.
-  const confines = (host: string): boolean =>
-    !isDedicatedHost(host) && supports(agents.host(host)?.facts, 'confinePbm');
-  const begins = state.members.length > 0 && state.members.every(({ host }) => confines(host ?? ''));
+  // A dedicated host has nothing to hide.
+  const begins =
+    state.members.length > 0 && state.members.every(({ host }) => host !== null && !isDedicatedHost(host));
   // The first paths restart pbm-agent, so they wait for a running job.
   if (state.backup?.storagePaths === undefined && (!begins || state.backup?.job)) return { storageMarkers };
   return { storageMarkers, storagePaths: [...new Set(directories.map(({ path }) => path))].sort() };

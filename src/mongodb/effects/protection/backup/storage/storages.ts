@@ -11,10 +11,8 @@ import type { Store } from '../../../../../engine/store.ts';
 import type { BackupStorage } from '../../../../../model/index.ts';
 import { CAPABILITIES } from '../../../../../model/kinds/platforms.ts';
 import { noPasswordText } from '../../../../../model/kinds/snapshotRules.ts';
-import type { HostFacts } from '../../../../../protocol/facts.ts';
-import { supports } from '../../../../../protocol/features.ts';
 import type { SnapshotRepository } from '../../../../../protocol/snapshot.ts';
-import { type StorageTarget, storageLocation, usesRclone } from '../../../../../protocol/storage.ts';
+import { type StorageTarget, storageLocation } from '../../../../../protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
 import { NOT_MOUNTED } from '../../../../plan/protection/backup/mounts.ts';
 import type { StorageIdentity, UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
@@ -123,15 +121,9 @@ const noMarkerText = (hosts: readonly string[], file: string): string =>
 
 export const onHost = (host: string, message: string): string => `on host ${host}, ${message}`;
 
-/** An older agent lacks these commands, and would write to a read-only storage. */
-const needsRecords = ({ kind, storage }: StorageCommand): boolean =>
-  ['record', 'protection', 'extendLocks'].includes(kind) || storage.readOnly === true;
-
 function noHostText(command: StorageCommand, preferred: readonly string[]): string {
   const { storage } = command;
   const text = 'no host that can reach the storage is connected';
-  if (needsRecords(command)) return `${text}; this needs an agent of Belay 0.6.0 or later`;
-  if (usesRclone(storage)) return `${text}; its type needs an agent of Belay 0.4.0 or later`;
   const hosts = [...new Set(preferred)].filter((name) => !isDedicatedHost(name)).slice(0, 5);
   return storage.type === 'filesystem' && hosts.length > 0
     ? `${text}; start the agent on ${hosts.join(' or ')}, or declare the hosts that will not return lost`
@@ -257,26 +249,14 @@ export class Storages {
    * filesystem mounted, so they serve only when the preferred are deleted or lost.
    */
   async hostsFor(command: StorageCommand, preferred: readonly string[]): Promise<readonly string[]> {
-    const { storage, snapshots } = command;
+    const { storage } = command;
     // These hosts reach another bucket at its address. For a directory, the agent itself looks for the marker.
     const excluded =
       (storage.type !== 'filesystem' && this.#origins.get(storage)?.object.status?.hostsWithoutMarker) || [];
-    const rank = (facts: HostFacts): number =>
-      (['snapshots', 'storageMarker', 'shardedSnapshots', 'oplogArchive', 'continuations'] as const).filter(
-        (name) => supports(facts, name),
-      ).length;
     const usable = (hosts: readonly HostReport[]): readonly string[] =>
       hosts
-        .flatMap(({ connected, facts }) => (connected && supports(facts, 'backups') ? facts : []))
-        .filter(
-          (facts) =>
-            (supports(facts, 'snapshots') || snapshots === undefined) && !excluded.includes(facts.name),
-        )
-        .filter((facts) => command.kind !== 'pruneOplog' || supports(facts, 'oplogArchive'))
-        .filter((facts) => !needsRecords(command) || supports(facts, 'databaseRecords'))
-        .filter((facts) => !usesRclone(storage) || supports(facts, 'rcloneStorages'))
-        .sort((a, b) => rank(b) - rank(a) || preferred.indexOf(a.name) - preferred.indexOf(b.name))
-        .map(({ name }) => name);
+        .filter(({ connected, facts }) => connected && !facts.simulated && !excluded.includes(facts.name))
+        .map(({ facts }) => facts.name);
     const own = usable([...new Set(preferred)].flatMap((name) => this.#agents.host(name) ?? []));
     if (own.length > 0 || (storage.type === 'filesystem' && (await this.#anyMayReturn(preferred))))
       return own;

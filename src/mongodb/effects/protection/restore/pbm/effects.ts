@@ -1,11 +1,10 @@
 /** The effects of the stages that only PBM's restores run. */
 import { SYSTEM_USERNAMES } from '../../../../../model/kinds/user.ts';
 import type { BackupJob } from '../../../../../protocol/backups.ts';
-import { supports } from '../../../../../protocol/features.ts';
 import { oldestVersion } from '../../../../plan/changes/users/users.ts';
 import { systemPrefix } from '../../../../plan/core/activity/adoption.ts';
 import { recoverySecret } from '../../../../plan/core/activity/restore.ts';
-import { findView, viewsOfSet } from '../../../../plan/core/cluster.ts';
+import { viewsOfSet } from '../../../../plan/core/cluster.ts';
 import { primaryOf } from '../../../../plan/core/interpret.ts';
 import { groupsOf, memberHost } from '../../../../plan/core/topology.ts';
 import { foundingConfig } from '../../../../plan/protection/restore/pbm/stages.ts';
@@ -115,8 +114,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
   }),
   resetUsers: stage(resetSystemUsers),
   announcePrimary: stage(async (work, via, restore) => {
-    // An agent of 0.3.0 leaves PBM's configuration, which cannot be changed while it lacks the mode of the default write concern.
-    if (restore.source?.physical && supports(findView(inputOf(work), via)?.facts, 'restoreChecks')) {
+    if (restore.source?.physical) {
       const configured = await restoreConfig(work, via, restore);
       if (configured.outcome.kind !== 'done') return configured;
     }

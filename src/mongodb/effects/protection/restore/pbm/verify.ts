@@ -1,7 +1,6 @@
 /** Checks a logical or physical backup before PBM restores it. */
 import { BelayError, check } from '../../../../../base/error.ts';
 import type { RestoreCause } from '../../../../../model/kinds/restoreCause.ts';
-import { lacks } from '../../../../../protocol/features.ts';
 import { UNKNOWN } from '../../../../../protocol/restoreCause.ts';
 import { storageLocation } from '../../../../../protocol/storage.ts';
 import type { StorageResult } from '../../../../../protocol/storageCommands.ts';
@@ -49,12 +48,9 @@ export async function checkFiles(
   { time, namespaces, skipChecks = false }: Pick<ActiveRestore, 'time' | 'namespaces' | 'skipChecks'>,
 ): Promise<Extract<StorageResult, { ok: true }>> {
   const hosts = storageHosts({ state: work.state });
-  const unsupported = hosts.find((host) => lacks(work.agents.host(host)?.facts, 'backups'));
+  const unsupported = hosts.find((host) => work.agents.host(host)?.facts.simulated);
   if (unsupported !== undefined)
-    throw new BelayError(
-      NOT_RESTORABLE,
-      `host ${unsupported} cannot restore backups: it runs the simulator or an older Belay`,
-    );
+    throw new BelayError(NOT_RESTORABLE, `host ${unsupported} cannot restore backups: it runs the simulator`);
   const storage = await sourceStorageOf(work, source);
   const backup = filesNameOf(source);
   const request = { storage, backup, namespaces, skipChecks, ...(time !== null && { time }) };

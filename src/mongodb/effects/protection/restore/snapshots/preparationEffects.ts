@@ -4,16 +4,11 @@ import { BelayError, check } from '../../../../../base/error.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { readProblemOf } from '../../../../../model/kinds/storageTypes.ts';
 import { JOURNAL_COMPRESSOR } from '../../../../../model/mongodb/serverOptions.ts';
-import { isContinuationName } from '../../../../../protocol/continuation.ts';
-import { missingFeature } from '../../../../../protocol/features.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../../protocol/recovery.ts';
 import { isSnapshotName } from '../../../../../protocol/snapshot.ts';
-import { usesRclone } from '../../../../../protocol/storage.ts';
-import { views } from '../../../../plan/core/interpret.ts';
 import type { MemberState } from '../../../../plan/core/types.ts';
 import { isDoubted } from '../../../../plan/protection/drill/allFiles.ts';
 import { hasEnded } from '../../../../plan/protection/drill/plan.ts';
-import { agentProblems } from '../../../../plan/protection/restore/checks.ts';
 import {
   clusterSeedOf,
   preparedDirectory,
@@ -98,7 +93,7 @@ async function jobOf(work: Work, target: MemberState): Promise<RecoveryJob> {
   const { source } = preparation.request;
   const recovery = {
     source: await recoverySource(work, source, sourceSetOf(source, target)),
-    ...replayTargetOf(source, request, views(work.state, work.reading)),
+    ...replayTargetOf(request),
     ...(request.skipChecks && { skipChecks: true }),
   };
   if (checkOnly) return { kind: 'check', ...recovery };
@@ -119,17 +114,6 @@ export async function startRecovery(
 ): Promise<Effect> {
   try {
     const job = await create();
-    // Its agent may not have reported yet when the restore was accepted.
-    const own = views(work.state, work.reading).filter((view) => view.member.name === member);
-    const storage = 'source' in job && job.source.storage;
-    const needsRclone = storage && usesRclone(storage);
-    const unreachable = needsRclone
-      ? missingFeature(own, storage.type === 's3' ? 'databaseRecords' : 'rcloneStorages')
-      : null;
-    const unknown =
-      'source' in job && isContinuationName(job.source.name) ? missingFeature(own, 'continuations') : null;
-    const message = unreachable ?? unknown ?? agentProblems(own, 'increment' in job ? job : {})[0]?.message;
-    if (message !== undefined) return failed('Refused', message, 'never');
     return await command(work, member, { kind: 'startRecovery', requestId, job });
   } catch (failure) {
     if (!(failure instanceof BelayError && ['SecretMissing', 'StorageNotFound'].includes(failure.code)))

@@ -4,14 +4,13 @@ import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../../base/u
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import { editSpec } from '../../../../../model/remedies/remedy.ts';
 import { type ArchiveFacts, archivesIn, IDLE_INTERVALS } from '../../../../../protocol/archive.ts';
-import { missingFeature, supports } from '../../../../../protocol/features.ts';
 import type { CheckedRanges } from '../../../../../protocol/oplogRanges.ts';
 import { restoreStopsBackups } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
-import { copiesOf, destinationNames, destinationsOf } from '../destinations.ts';
+import { destinationNames, destinationsOf } from '../destinations.ts';
 import { mountObstacle, SAME_LOCATION } from '../mounts.ts';
 import { backedUpSets, backupState, isContinuous } from '../state.ts';
 import type { ArchiveTarget, MemberArchives } from '../types.ts';
@@ -56,25 +55,23 @@ function hasSecrets({ observed }: PlannerInput, { storage: name }: ArchiveTarget
   return Boolean(storage?.passwordRevision) && storage?.problem?.reason !== 'SecretMissing';
 }
 
-/** Where the member should archive. An older agent gets only the first one or two. */
+/** Where the member should archive. */
 export function archiveTargets(input: PlannerInput, view: MemberView): readonly ArchiveTarget[] {
   const { state, observed } = input;
   const { target, previous, copies = [], stoppingSince } = backupState(state).archive ?? {};
   const stopped = stoppingSince !== undefined || stopsForDeletion(input) || restoreStopsBackups(state);
-  if (stopped || !supports(view.facts, 'oplogArchive')) return [];
+  if (stopped || view.facts === null) return [];
   // The agent itself checks that a directory is mounted.
   const isReachable = ({ location, storage }: ArchiveTarget): boolean =>
     location.startsWith('/') || mountObstacle(input, storage, [view]) === null;
   // The primary compares its data with the first archive, so a failing main storage gives that place to the copies.
   const isMainFailing = Boolean(observed.backup?.storages.get(target?.storage ?? '')?.problem);
   const ordered = isMainFailing ? [...copies, target, previous] : [target, previous, ...copies];
-  const capacity = supports(view.facts, 'previousArchive') ? 2 : 1;
   return ordered
     .filter((each) => each !== undefined)
     .filter((each) => hasSecrets(input, each) || (each === target && copies.length === 0))
     .filter(isReachable)
-    .filter(({ storage }) => observed.backup?.storages.get(storage)?.problem?.reason !== SAME_LOCATION)
-    .slice(0, supports(view.facts, 'moreArchives') ? undefined : capacity);
+    .filter(({ storage }) => observed.backup?.storages.get(storage)?.problem?.reason !== SAME_LOCATION);
 }
 
 export const isArchiving = ({ facts }: MemberView): boolean =>
@@ -85,20 +82,6 @@ export const lastUploaders = (input: PlannerInput): readonly MemberView[] =>
   input.all.filter(
     ({ member, database }) => database !== null || primaryOf(viewsOfSet(input, member.replicaSet)) === null,
   );
-
-export function agentWithoutArchive({ all }: Pick<PlannerInput, 'all'>): ProblemDraft | null {
-  const dataMembers = all.filter(({ member }) => member.role !== 'router');
-  const message = missingFeature(dataMembers, 'oplogArchive');
-  return message === null ? null : { code: 'AgentUnsupported', message };
-}
-
-/** An agent that cannot archive to all destinations. It still serves the first ones. */
-export function agentWithTooFewArchives(input: PlannerInput): ProblemDraft | null {
-  const { length } = copiesOf(input);
-  const dataMembers = input.all.filter(({ member }) => member.role !== 'router');
-  const message = length > 0 && missingFeature(dataMembers, length > 1 ? 'moreArchives' : 'previousArchive');
-  return message ? { code: 'AgentUnsupported', message } : null;
-}
 
 interface SetReport extends Partial<ArchiveFacts> {
   readonly replicaSet: string;

@@ -12,7 +12,6 @@ import { oplogMethodOf } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import {
-  agentWithTooFewArchives,
   archiveLag,
   archiveObstacle,
   failureIn,
@@ -132,7 +131,6 @@ export function archiveProblems(input: PlannerInput, isRunning: boolean): readon
   return [
     ...backlogs,
     ...problemsOfEach(input, (each) => [missingPassword(each)]),
-    agentWithTooFewArchives(input),
     unarchivedOnlyCopy(input),
     ...problemsOfEach(input, (each) => [archiveObstacle(each)].filter(isStarting)),
     ...coverageProblems(input).filter(({ code }) => !isPlanned || code !== 'ArchiveIncomplete'),

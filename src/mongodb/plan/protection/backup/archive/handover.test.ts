@@ -77,20 +77,6 @@ test('a storage without its Secret is left out of the goal', () => {
   expect(db.targets).toEqual(['second']);
 });
 
-test('an agent of 0.4.0 moves at once, and the plan, the status and the range say so', () => {
-  const db = new Archived();
-  db.features = db.features.filter((feature) => !['previousArchive', 'moreArchives'].includes(feature));
-  db.moveTo('second');
-  expect(rangeWarnings(db.scene(), [])).toMatchObject([
-    { message: expect.stringContaining('upgrade the agents') },
-  ]);
-  db.wait();
-  db.wait(HOUR);
-  expect([db.targets, db.problem]).toEqual([['second'], 'ArchiveIncomplete']);
-  db.snapshot('second');
-  expect(db.endReasons).toEqual([MOVED, undefined]);
-});
-
 test('the oplog of a storage that was left is pruned, and then the storage is forgotten', () => {
   const db = new Archived();
   db.moveTo('second');

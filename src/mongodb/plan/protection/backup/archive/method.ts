@@ -20,14 +20,7 @@ import type { BackupMethod } from '../method.ts';
 import { prefersSnapshots, SNAPSHOT_PATIENCE } from '../snapshots/snapshots.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
-import {
-  agentWithoutArchive,
-  archiveObstacle,
-  archiveTargets,
-  isArchiving,
-  mainLocation,
-  reportedArchive,
-} from './archive.ts';
+import { archiveObstacle, archiveTargets, isArchiving, mainLocation, reportedArchive } from './archive.ts';
 import { archivedRangeEnd, archiveRange } from './archiveRange.ts';
 
 const LONGEST_RETRY: Millis = 4 * HOUR;
@@ -58,7 +51,7 @@ export const ARCHIVE: BackupMethod = {
     return archiveFields(archiveTargets(input, view).map((target) => ({ ...target, ...sole })));
   },
   followsGoal: (_, view, goal) => goal.archive !== undefined || !isArchiving(view),
-  agentObstacle: (input) => takeoverObstacle(input) ?? primaryObstacle(input) ?? agentWithoutArchive(input),
+  agentObstacle: (input) => takeoverObstacle(input) ?? primaryObstacle(input),
   storageObstacle,
   backupWait: archiveWait,
   nextBaseType,
@@ -66,7 +59,7 @@ export const ARCHIVE: BackupMethod = {
   baseAttempts: Number.POSITIVE_INFINITY,
   savesOplog: (input) => archiveObstacle(input) === null,
   rangeEnd: archivedRangeEnd,
-  // An older agent does not list the archive.
+  // A listing has the archive's ranges only if it found a base snapshot.
   listedRangeEnd: (folder, backup) =>
     folder.archiveRanges === undefined ? {} : archiveRange(folder, succeededStatus(backup)),
 };

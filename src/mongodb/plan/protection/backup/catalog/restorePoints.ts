@@ -100,7 +100,7 @@ export function withExactEnd({ restorableUntil, ...range }: RangeEnd, start: Mil
 
 /**
  * Compares a range with the control plane's clock. The oplog itself does not show a clock that is still ahead, and neither do
- * oplog chunks or older agents. The times since the backup's last exact one stay uncertain, also after the clock has passed them.
+ * oplog chunks. The times since the backup's last exact one stay uncertain, also after the clock has passed them.
  */
 export function withoutFuture(range: RangeEnd, known: Status, now: Millis): RangeEnd {
   const start = startPointOf(known).time;

@@ -1,12 +1,6 @@
 /** Where pbm-agent runs, what it reports, and whether its release suits the database's backups. */
 
-import {
-  backupKinds,
-  listsUnordered,
-  pbmRefusal,
-  pbmWarnings,
-} from '../../../../../model/mongodb/pbm/support.ts';
-import { lacks } from '../../../../../protocol/features.ts';
+import { backupKinds, pbmRefusal, pbmWarnings } from '../../../../../model/mongodb/pbm/support.ts';
 import type { PbmInventory } from '../../../../../protocol/pbm/contract.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
@@ -60,10 +54,10 @@ function primaryAgentObstacle(
       message: `${unmounted.message}; backups wait, because ${member.name} there is the primary`,
     };
   if (hasGoal) return null;
-  if (input.observed.backup?.unsupportedHosts.includes(member.host ?? ''))
+  if (input.observed.backup?.simulatedHosts.includes(member.host ?? ''))
     return {
       code: 'AgentUnsupported',
-      message: `the agent on ${member.host} cannot run backups: it needs an upgrade, or runs the simulator`,
+      message: `the agent on ${member.host} runs the simulator, which has no backups`,
     };
   const detail = facts?.backup?.message ? `: ${facts.backup.message}` : '';
   return facts?.backup?.agent === 'failed'
@@ -103,20 +97,8 @@ export const runningPbm = (all: Input['all']): readonly string[] =>
     ),
   ].sort();
 
-/** Whether a given restore is affected depends on its files, which only the agent reads. */
-export function replayOrderWarnings(all: Input['all']): readonly string[] {
-  const outdated = all.some(({ facts }) => lacks(facts, 'orderedReplay'));
-  const pbm = runningPbm(all).findLast(listsUnordered);
-  return outdated && pbm !== undefined
-    ? [
-        `with PBM ${pbm} and agents older than 0.3.0, a logical restore can succeed with lost updates and deleted documents; upgrade this database's agents before you restore`,
-      ]
-    : [];
-}
-
 export const pbmVersionWarnings = ({ desired, all }: Input): readonly string[] => [
   ...(desired.backup === undefined ? [] : pbmWarnings(runningPbm(all), desired.version)),
-  ...replayOrderWarnings(all),
 ];
 
 /** Why the backups of `spec.backup` could not be restored. */

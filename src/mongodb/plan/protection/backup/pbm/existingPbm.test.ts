@@ -53,13 +53,6 @@ test('an installation that the record lacks is found by the claim', () => {
   expect(backupCondition(f.scene())).toMatchObject({ reason: 'PbmConfigExists' });
 });
 
-test('an older agent takes backups as before, unless a PBM installation is known', () => {
-  const [plain, known] = [adopted({}), adopted(WITH_PBM, { replacePbmConfig: true })];
-  plain.features = known.features = [];
-  expect([startsAgents(plain), startsAgents(known)]).toEqual([true, false]);
-  expect(backupCondition(known.scene())).toMatchObject({ reason: 'AgentUnsupported' });
-});
-
 test('a database that an earlier release adopted keeps its backups', () => {
   const f = new BackupFixture();
   f.state = { ...f.state, adoption: { ...NEW_ADOPTION, stage: 'Finished' } };

@@ -4,7 +4,6 @@
  */
 
 import { editSpec, manual } from '../../../../../model/remedies/remedy.ts';
-import { lacks, missingFeature, supports } from '../../../../../protocol/features.ts';
 import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../../protocol/pbm/commands.ts';
 import { hasTakenOver, isAdoptionAt, ownsPbm, REPLACE_FIELD } from '../../../core/activity/adoption.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
@@ -36,8 +35,7 @@ const leaderOf = ({ state, all }: PlannerInput): MemberView | null =>
 export function mayUsePbm(input: PlannerInput): boolean {
   const { state } = input;
   if (isAdoptionAt(state, 'Aborting', 'Aborted')) return false;
-  if (ownsPbm(state) || state.restore?.active !== undefined) return true;
-  return foreignStorage(state) === undefined && lacks(leaderOf(input)?.facts, 'claimPbm');
+  return ownsPbm(state) || state.restore?.active !== undefined;
 }
 
 export function claimSteps(input: PlannerInput): readonly ClaimStep[] {
@@ -46,8 +44,7 @@ export function claimSteps(input: PlannerInput): readonly ClaimStep[] {
   if (desired.backup === undefined || leader === null || mayUsePbm(input)) return [];
   const replace = desired.backup.replacePbmConfig === true;
   if (!replace && backupState(state).withoutPbm !== undefined) return [];
-  if (!supports(leader.facts, 'claimPbm') || (!replace && state.adoption?.record?.pbm !== undefined))
-    return [];
+  if (!replace && state.adoption?.record?.pbm !== undefined) return [];
   return [{ kind: 'claimPbm', via: leader.member.name, replace }];
 }
 
@@ -77,8 +74,6 @@ export function claimObstacle(input: PlannerInput): ProblemDraft | null {
     );
   const leader = leaderOf(input);
   if (leader === null) return starting("backups begin when Belay's members have taken over");
-  const outdated = missingFeature([leader], 'claimPbm');
-  if (outdated !== null) return { code: 'AgentUnsupported', message: outdated };
   const retry = retryOf(state, 'claimPbm', CLAIM_TARGET);
   const addresses = retry?.code === PBM_AGENTS_FOREIGN ? retry.message : undefined;
   return foreignAgents(addresses) ?? starting('checking for an existing PBM installation');

@@ -20,7 +20,6 @@ import {
 import { timeOf } from '../catalog/restorePoints.ts';
 import { oldestBase, safeguardsOf } from '../catalog/retention.ts';
 import { databaseObstacle } from '../queue.ts';
-import { outdatedAgent } from '../snapshots/snapshots.ts';
 import { backupState, isContinuous, policyOf, withBackup, withUsedStorage } from '../state.ts';
 import type { BackupRequest, FailedDeletion, JobTask, QueuedBackup } from '../types.ts';
 import { inventoryOf, usesPbm } from './agents.ts';
@@ -52,7 +51,7 @@ export function oplogPruning(input: PlannerInput): PbmTask | null {
   if (first.start >= timeOf(oldest?.status.startedAt) - 1000) return null;
   if (backupsOf(input).some(({ deleting, neededBy }) => deleting && neededBy !== null)) return null;
   if (oldest === undefined || !isSnapshot(oldest)) return { kind: 'deletePitr', olderThan };
-  return outdatedAgent(input) === null ? { kind: 'deletePitr', olderThan, snapshot: true } : null;
+  return { kind: 'deletePitr', olderThan, snapshot: true };
 }
 
 const isDeletable = ({ deleting, neededBy, status }: BackupRequest): boolean =>

@@ -18,9 +18,9 @@ import type { BackupRequest } from '../types.ts';
 import { onlineObstacle, wantsOnline } from './snapshotLock.ts';
 import {
   failingUpload,
-  outdatedAgent,
   plannedStall,
   SNAPSHOT_PATIENCE,
+  simulatedHost,
   snapshotRefusal,
   snapshotWait,
   stallAdvice,
@@ -41,7 +41,7 @@ export function snapshotProblems(input: PlannerInput): readonly ProblemDraft[] {
   const next = queued?.spec ?? scheduled[0];
   const stall = next && plannedStall(input, next.storage ?? main, oplogHosts(input));
   return [
-    ...scheduled.flatMap(({ storage = main }) => [snapshotRefusal(input, storage), outdatedAgent(input)]),
+    ...scheduled.flatMap(({ storage = main }) => [snapshotRefusal(input, storage), simulatedHost(input)]),
     failingUpload(input),
     lockProblem(input),
     stall ? problem('SnapshotStallsWrites', `during a snapshot, ${stall}`) : null,

@@ -2,7 +2,6 @@
 
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import { onlineSnapshotProblem, writeStallLimit } from '../../../../../model/kinds/snapshotRules.ts';
-import { supports, upgradeAdvice } from '../../../../../protocol/features.ts';
 import { cloneObstacle, SNAPSHOT_LOCK_LIMIT, spaceObstacle } from '../../../../../protocol/snapshot.ts';
 import { isBackupsOnly } from '../../../core/activity/adoption.ts';
 import { sentJobs } from '../../../core/activity/backup.ts';
@@ -63,7 +62,6 @@ export const wantsOnline = ({ backup }: Desired): boolean => backup?.snapshotMet
 
 /** Why the member cannot have an online snapshot; null if it can. */
 export function onlineObstacle({ desired }: PlannerInput, { member, facts }: MemberView): string | null {
-  if (!supports(facts, 'onlineSnapshots')) return upgradeAdvice(member.host, 'onlineSnapshots');
   return (
     onlineSnapshotProblem(
       member.deployedVersion ?? desired.version,

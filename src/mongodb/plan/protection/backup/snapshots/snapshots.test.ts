@@ -359,7 +359,7 @@ describe('the oplog', () => {
     expect(f.steps()).toMatchObject([{ kind: 'createBackup', type: 'logical' }]);
   });
 
-  test('is pruned up to the oldest kept snapshot, but not by an agent that does not know snapshots', () => {
+  test('is pruned up to the oldest kept snapshot', () => {
     const f = new BackupFixture(SCHEDULED);
     f.inventory = {
       ...f.inventory,
@@ -368,10 +368,6 @@ describe('the oplog', () => {
     addTaken(f, 'kept', 1, { schedule: 'nightly' });
     const scene = f.scene();
     expect(oplogPruning(scene)).toEqual({ kind: 'deletePitr', olderThan: f.now, snapshot: true });
-    const backup = { ...(scene.observed.backup ?? expect.unreachable()), hostsWithoutSnapshots: ['old'] };
-    const outdated = { ...scene, observed: { ...scene.observed, backup } };
-    expect(oplogPruning(outdated)).toBeNull();
-    expect(backupCondition(outdated).reason).toBe('AgentUnsupported');
     Object.assign(f.backups[0]!.status, { snapshot: { ...f.backups[0]!.status.snapshot, parts: [] } });
     expect(oplogPruning(f.scene())).toMatchObject({ olderThan: f.now - MINUTE });
   });

@@ -2,7 +2,6 @@
 
 import { formatDuration, formatMoment, MINUTE, type Millis } from '../../../../../base/units.ts';
 import { noPasswordText, shardedSnapshotProblem } from '../../../../../model/kinds/snapshotRules.ts';
-import { lacks, upgradeAdvice } from '../../../../../protocol/features.ts';
 import { isBackupsOnly } from '../../../core/activity/adoption.ts';
 import { sentJobs } from '../../../core/activity/backup.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
@@ -85,11 +84,11 @@ export function failingUpload({ state, all }: PlannerInput): ProblemDraft | null
     : { code: 'SnapshotUploadFailing', message: `the running snapshot cannot use its storage: ${error}` };
 }
 
-/** An older agent would overlook the snapshots when it starts saving or deletes oplog chunks. */
-export function outdatedAgent({ observed, desired, all }: PlannerInput): ProblemDraft | null {
-  const outdated = desired.sharded && all.find(({ facts }) => lacks(facts, 'shardedSnapshots'));
-  const host = observed.backup?.hostsWithoutSnapshots?.[0] ?? outdated?.member.host ?? undefined;
-  return host === undefined ? null : { code: 'AgentUnsupported', message: upgradeAdvice(host, 'snapshots') };
+export function simulatedHost({ observed }: PlannerInput): ProblemDraft | null {
+  const host = observed.backup?.simulatedHosts[0];
+  return host === undefined
+    ? null
+    : { code: 'AgentUnsupported', message: `the agent on ${host} runs the simulator, which has no backups` };
 }
 
 const takenSnapshots = (
@@ -151,7 +150,7 @@ const memberObstacle = (input: PlannerInput, view: MemberView, storage: string):
 
 /** Why a snapshot cannot start now; null if it can. */
 export function snapshotWait(input: PlannerInput, storage: string): string | null {
-  const obstacle = snapshotRefusal(input, storage) ?? outdatedAgent(input);
+  const obstacle = snapshotRefusal(input, storage) ?? simulatedHost(input);
   if (obstacle !== null) return obstacle.message;
   const waits = backedUpSets(input).map(({ name }) => memberWait(input, storage, name));
   const wait = waits.find((reason) => reason !== null);
@@ -176,7 +175,7 @@ export function stallAdvice(input: PlannerInput, storage: string): string | null
   const { maxWriteStall, ...rest } = desired.backup;
   const helps = (backup: typeof desired.backup): boolean => {
     const changed = { ...input, desired: { ...desired, backup } };
-    if ((snapshotRefusal(changed, storage) ?? outdatedAgent(changed)) !== null) return false;
+    if ((snapshotRefusal(changed, storage) ?? simulatedHost(changed)) !== null) return false;
     return backedUpSets(input).every(({ name }) => chosenMember(changed, storage, name));
   };
   const setLimit = 'spec.backup.maxWriteStall, such as 10s, to accept a short stall of writes';
@@ -276,7 +275,7 @@ function memberTask(
 }
 
 export function canSnapshotToMain(input: PlannerInput): boolean {
-  return (snapshotRefusal(input, input.desired.backup?.storage ?? '') ?? outdatedAgent(input)) === null;
+  return (snapshotRefusal(input, input.desired.backup?.storage ?? '') ?? simulatedHost(input)) === null;
 }
 
 export function schedulesSnapshots({ desired: { backup } }: PlannerInput): boolean {

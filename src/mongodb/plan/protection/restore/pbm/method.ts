@@ -3,7 +3,6 @@ import { err, ok } from '../../../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../../../model/index.ts';
 import { backupKinds, pbmRefusal } from '../../../../../model/mongodb/pbm/support.ts';
-import { lacks } from '../../../../../protocol/features.ts';
 import { awaitsClone, damageOf } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { type MemberView, majority } from '../../../core/interpret.ts';
@@ -92,8 +91,7 @@ function chooseStrategy(
   const { state, desired, all } = input;
   const { namespaces, previousData } = request;
   if (awaitsClone(state) && state.restore?.hold === undefined) return { switches: false, keeps: 'nothing' };
-  const outdated = all.find(({ facts }) => lacks(facts, 'dataDirectories'))?.member;
-  const switches = namespaces.length === 0 && outdated === undefined;
+  const switches = namespaces.length === 0;
   if (previousData === 'Discard') return { switches, keeps: 'nothing' };
   const maySetAside = switches && previousData !== 'Backup';
   const cramped = all.filter((view) => freeSpace(view) < spaceNeeded(input, view, source));
@@ -118,12 +116,7 @@ function chooseStrategy(
   )
     return { switches, keeps: 'nothing' };
   const [first] = cramped;
-  if (!maySetAside || first === undefined)
-    return refused(
-      outdated === undefined
-        ? noBackup
-        : `the agent on ${outdated.host} needs an upgrade to set data aside, and ${noBackup}`,
-    );
+  if (!maySetAside || first === undefined) return refused(noBackup);
   const mostHaveRoom = state.replicaSets.every(({ name }) => {
     const reachable = viewsOfSet(input, name).filter(({ facts }) => facts !== null);
     return reachable.filter((view) => !cramped.includes(view)).length >= majority(reachable.length);

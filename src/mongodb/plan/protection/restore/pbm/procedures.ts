@@ -1,8 +1,4 @@
-/** The order of the stages in PBM's restores. */
-import { supports } from '../../../../../protocol/features.ts';
 import { damageOf } from '../../../core/activity/restore.ts';
-import type { PlannerInput } from '../../../core/planner.ts';
-import { memberHost } from '../../../core/topology.ts';
 import { backupLeader } from '../../backup/agents.ts';
 import { inventoryOf } from '../../backup/pbm/agents.ts';
 import { hasPrimaries } from '../members.ts';
@@ -34,7 +30,7 @@ const isPitrOn: Condition = (_, input) => {
   return pitr !== undefined && (pitr.enabled || pitr.running);
 };
 
-const canSaveOplog: Condition = (restore, input) =>
+export const canSaveOplog: Condition = (restore, input) =>
   restore.failure === undefined &&
   hasPrimaries(input) &&
   ['running', 'starting'].includes(backupLeader(input)?.facts?.backup?.agent ?? '') &&
@@ -186,16 +182,3 @@ export function pbmProcedure({ source, namespaces, switches }: ActiveRestore): P
   if (namespaces.length > 0) return SELECTIVE;
   return switches ? LOGICAL : LOGICAL_IN_PLACE;
 }
-
-/** For 30 seconds after a member dies, PBM still counts its agent, which may be the one that held the oplog lock. */
-function isSlicing(input: PlannerInput): boolean {
-  const inventory = inventoryOf(input);
-  const down = input.all.filter(({ database }) => database === null).map(({ member }) => memberHost(member));
-  return (
-    inventory?.pitr.running === true && !inventory.nodes.some(({ ok, host }) => ok && down.includes(host))
-  );
-}
-
-/** PBM will upload the last writes in the stage `saveOplog`. */
-export const pbmSavesLastWrites: Condition = (restore, input) =>
-  canSaveOplog(restore, input) && (supports(backupLeader(input)?.facts, 'saveOplog') || isSlicing(input));

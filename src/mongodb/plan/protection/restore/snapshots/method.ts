@@ -5,19 +5,16 @@ import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
 import { seriesOf } from '../../../../../model/index.ts';
 import { shardedSnapshotProblem } from '../../../../../model/kinds/snapshotRules.ts';
 import { compareSeries, upgradeStep } from '../../../../../model/mongodb/series.ts';
-import { missingFeature } from '../../../../../protocol/features.ts';
 import { JOB_MEMORY } from '../../../../../protocol/recovery.ts';
 import { awaitsClone, damageOf } from '../../../core/activity/restore.ts';
 import { type MemberView, majority } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { Desired, State } from '../../../core/types.ts';
-import { agentWithoutArchive } from '../../backup/archive/archive.ts';
 import { NO_POLICY, whyNoBackup } from '../kept.ts';
 import { awaitsResume } from '../members.ts';
 import {
   CHECK_RESULT,
   type Condition,
-  canCheck,
   conditional,
   hasCompleteData,
   isSharded,
@@ -154,13 +151,8 @@ function strategy(
   { uid, time, previousData, skipChecks }: RestoreRequest,
   source: RestoreSource,
 ): Result<RestoreStrategy, RestoreProblem> {
-  const { state, all } = input;
+  const { state } = input;
   const noBackup = input.desired.backup ? whyNoBackup(input, true) : NO_POLICY;
-  const feature = input.desired.sharded === null ? 'recoveryJobs' : 'shardedSnapshots';
-  const outdated = missingFeature(all, feature);
-  if (outdated !== null) return refused('backup', outdated);
-  const unread = source.continuous && time !== null && agentWithoutArchive(input);
-  if (unread) return refused('pointInTime', unread.message);
   const preparation = preparationOf(state, uid);
   const load = { source, time, replayBytes: measuredReplay(preparation) };
   // A running preparation itself uses up the space.
@@ -250,7 +242,7 @@ const snapshotProcedure = (beforeSwitch: Stages): Procedure => ({
   ],
   access: [],
   check: [
-    ...when(canCheck, 'restoreSettings'),
+    'restoreSettings',
     ...when(({ unfinishedIndexes = [] }) => unfinishedIndexes.length > 0, 'dropIndexes'),
     ...CHECK_RESULT,
   ],

@@ -109,7 +109,7 @@ class Fixture extends BackupFixture {
 
 test('all members prepare without a lock, however long it takes, and then switch to the prepared data', () => {
   const f = new Fixture();
-  expect(f.preview()).toBe('prepareData openSnapshot reapplyUsers');
+  expect(f.preview()).toBe('prepareData openSnapshot restoreSettings checkResult reapplyUsers');
   expect(f.next()).toEqual(['prepareData 0', 'prepareData 1', 'prepareData 2']);
   f.report(ALL, { state: 'running', stage: 'replay' });
   f.report([1], { state: 'running', stage: 'files', doneBytes: GIB, totalBytes: 10 * GIB });
@@ -231,7 +231,6 @@ test.each([
   [{}, disk(5 * GIB), 'needs about 10.7 GiB for snapshot nightly; free or add disk space, or'],
   [{ previousData: 'Discard' }, disk(5 * GIB), 'prepareData switchData loadSnapshot openSnapshot'],
   [{ previousData: 'Discard' }, disk(5 * GIB, GIB), 'more than deleting its data would free'],
-  [{}, { features: ['dataDirectories'] }, 'cannot restore snapshots; upgrade it'],
   [{ time: 30_000 }, {}, 'outside the range'],
   [
     { source: { ...SOURCE, version: '8.3.1' } },
