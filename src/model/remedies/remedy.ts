@@ -5,7 +5,8 @@ import { kubectl, kubectlCreate } from './kubectl.ts';
 type Action =
   /** Work outside Belay that only the description specifies. */
   | { readonly action: 'Manual' }
-  | { readonly action: 'EditSpec'; readonly field?: string }
+  /** With a JSON merge patch of the document, the change is one command. */
+  | { readonly action: 'EditSpec'; readonly field?: string; readonly patch?: object }
   | { readonly action: 'StartAgent'; readonly host: string; readonly member?: string }
   /** Only the operator knows the node, so it adds the command. */
   | { readonly action: 'TaintNode' }
@@ -117,6 +118,13 @@ export const editSpec = (description: string, field?: string): Remedy => ({
   ...(field === undefined ? {} : { field }),
 });
 
+export const patchSpec = (description: string, field: string, patch: object): Remedy => ({
+  action: 'EditSpec',
+  description,
+  field,
+  patch,
+});
+
 /** The database that a remedy applies to. */
 export interface RemedyScope {
   readonly namespace: string;
@@ -150,11 +158,14 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
   switch (remedy.action) {
     case 'Manual':
     case 'ForceReconfigManually':
-    case 'EditSpec':
     case 'StartAgent':
     case 'TaintNode':
     case 'FreeDisk':
       return null;
+    case 'EditSpec':
+      return remedy.patch
+        ? belay(namespace, 'patch', 'mongodb', name, '-p', JSON.stringify(remedy.patch))
+        : null;
     case 'AddHost':
       return belay(null, 'host', 'token');
     case 'InstallVersion':
@@ -284,6 +295,9 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'OverrideWindows':
       return operation('OverrideWindows', { reason: OVERRIDE_REASON });
     case 'EditSpec':
+      return remedy.patch
+        ? kubectl(namespace, 'patch', 'mongodb', name, '--type=merge', '-p', JSON.stringify(remedy.patch))
+        : kubectl(namespace, 'edit', 'mongodb', name);
     case 'FreeDisk':
     case 'InstallVersion':
       return kubectl(namespace, 'edit', 'mongodb', name);

@@ -91,7 +91,8 @@ const remedyKey = ({ description, command }: Pick<RemedyStatus, 'description' | 
 function withCommand(remedy: Remedy, scope: RemedyScope): Remedy & Omit<RemedyStatus, 'reason'> {
   const command = remedyCommand(remedy, scope);
   const losesData = remedy.losesData === true || DATA_RISK[remedy.action] > 0;
-  return { ...remedy, ...(command !== null && { command }), losesData };
+  const { patch: _, ...shown } = { patch: undefined, ...remedy };
+  return { ...shown, ...(command !== null && { command }), losesData };
 }
 
 /** The remedies of these sources have no `source` field, which marks them as urgent. */
