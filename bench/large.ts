@@ -59,7 +59,7 @@ async function migrate(stack: Stack, shape: Shape, size: number, step: Step): Pr
     await step('migration', async () => {
       await (await MigratedDatabase.start(stack, 'big', source, SPEC)).caughtUp();
       await writer.stop();
-      await database.operate({ type: 'Cutover' });
+      await database.operate({ type: 'Cutover', waitForClients: false });
       await database.ready();
     }).finally(() => writer.close());
     return database;

@@ -1,16 +1,12 @@
 /** Collects a run's progress, and reports it. It outlives the attempts. */
 import type { Bytes, Millis } from '../base/units.ts';
-import {
-  LISTED_NAMES,
-  type MigrationProgress,
-  RECENT_WRITES,
-  type SourceWrites,
-} from '../protocol/migrationProgress.ts';
+import { LISTED_NAMES, type MigrationProgress, type SourceWrites } from '../protocol/migrationProgress.ts';
 import { NO_MAJORITY } from './feed/commands.ts';
-import { type FeedKind, UNKNOWN_USER } from './feed/types.ts';
+import type { FeedKind } from './feed/types.ts';
 import { Lag } from './lag.ts';
 import { CAUGHT_UP_BYTES, CAUGHT_UP_WITHIN } from './limits.ts';
 import type { CollectionState } from './target/checkpoint.ts';
+import { WriteHistory } from './writeHistory.ts';
 
 type Counted = { readonly state: CollectionState; readonly isFollowed: boolean };
 type Totals = Pick<MigrationProgress, 'bytes' | 'collections' | 'recopying'>;
@@ -52,20 +48,10 @@ export class Tracker {
   retrying: string | undefined;
   sourceWrites: SourceWrites | undefined;
   risks: SourceWrites | undefined;
-  /** When each user last wrote, by digest. The writes before this run are unknown. */
-  readonly #writers = new Map([[UNKNOWN_USER, performance.now()]]);
+  readonly writes: WriteHistory = new WriteHistory(performance.now());
 
   constructor(send: (progress: MigrationProgress) => void) {
     this.#send = send;
-  }
-
-  recordWriter(digest: string): void {
-    this.#writers.set(digest, performance.now());
-  }
-
-  get recentWriters(): ReadonlySet<string> {
-    const since = performance.now() - RECENT_WRITES;
-    return new Set([...this.#writers].flatMap(([digest, at]) => (at > since ? digest : [])));
   }
 
   get stage(): MigrationProgress['stage'] {

@@ -1,4 +1,4 @@
-/** Finds the clients and index builds that can still change a source that is quiet at the moment. */
+/** Finds the clients, periodic jobs and index builds that can still change a source that is quiet at the moment. */
 import { publicNamespace } from '../collections/collectionKind.ts';
 import { LISTED_NAMES, type SourceWrites } from '../protocol/migrationProgress.ts';
 import type { Catalogs } from './catalogs.ts';
@@ -8,11 +8,12 @@ import { type SourceClient, UNKNOWN_USER } from './feed/types.ts';
 
 /** The connected clients that may have written recently. Null if there were writes, and the source does not list its clients. */
 async function recentWriters({ feed, tracker }: Context): Promise<readonly SourceClient[] | null> {
-  const digests = tracker.recentWriters;
+  const digests = tracker.writes.writers(performance.now());
   const clients = digests.size === 0 ? [] : await sourceClients(feed, [], digests);
   const mayHaveWritten = ({ writing, user }: SourceClient): boolean =>
     writing || user === undefined || digests.has(UNKNOWN_USER);
-  return clients?.filter(mayHaveWritten) ?? null;
+  if (clients === null) return tracker.writes.isRecentlyWritten(performance.now()) ? null : [];
+  return clients.filter(mayHaveWritten);
 }
 
 /** Not every feed reports the start or the abort of a build, so the catalog of these collections is read again. */
@@ -32,11 +33,14 @@ async function unfinishedIndexes(context: Context, catalogs: Catalogs): Promise<
 export async function readRisks(context: Context, catalogs: Catalogs): Promise<SourceWrites | undefined> {
   const clients = await recentWriters(context);
   const indexBuilds = await unfinishedIndexes(context, catalogs);
-  if (clients?.length === 0 && indexBuilds.length === 0) return undefined;
+  const expected = context.tracker.writes.expectedWrites(performance.now(), context.isIgnored);
+  if (clients?.length === 0 && indexBuilds.length === 0 && Object.keys(expected).length === 0)
+    return undefined;
   return {
     writes: [],
     inProgress: clients === null ? null : 0,
     clients: clients?.slice(0, LISTED_NAMES) ?? [],
     indexBuilds: indexBuilds.slice(0, LISTED_NAMES),
+    ...expected,
   };
 }

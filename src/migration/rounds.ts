@@ -79,12 +79,14 @@ export class Rounds {
 
   #recordWriters({ writes }: ChangeBatch): void {
     const { collections, tracker, isIgnored } = this.#context;
+    const now = performance.now();
     for (const [stored, { plainDeletes, userDigests }] of writes) {
       const namespace = publicNamespace(stored);
       if (isIgnored(namespace)) continue;
       const source = collections.get(namespace)?.described.source;
-      if (plainDeletes > 0 && !(source && expires(source))) tracker.recordWriter(UNKNOWN_USER);
-      for (const digest of userDigests) tracker.recordWriter(digest);
+      if (plainDeletes > 0 && !(source && expires(source)))
+        tracker.writes.record(namespace, UNKNOWN_USER, now);
+      for (const digest of userDigests) tracker.writes.record(namespace, digest, now);
     }
   }
 

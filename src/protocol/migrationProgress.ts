@@ -1,14 +1,10 @@
 /** What the copy of a migration reports. It contains no secrets. */
 
 import { z } from 'zod';
-import { MINUTE, type Millis } from '../base/units.ts';
 import { flag, list, number, object, text } from './schema.ts';
 
 /** The longest list of names in a report. */
 export const LISTED_NAMES = 20;
-
-/** A client counts as a recent writer for this long. */
-export const RECENT_WRITES: Millis = 3 * MINUTE;
 
 const amounts = object({ total: number, copied: number, verified: number });
 
@@ -25,6 +21,10 @@ export const sourceWritesSchema = object({
   ),
   /** Such as `email_1 of shop.users`. */
   indexBuilds: list(text).exactOptional(),
+  /** The collections that are written at a regular interval, and whose next write is not overdue. */
+  periodic: list(object({ namespace: text, periodMillis: number })).exactOptional(),
+  /** The last write may be only seconds ago. */
+  isJustWritten: flag.exactOptional(),
 });
 export type SourceWrites = z.output<typeof sourceWritesSchema>;
 

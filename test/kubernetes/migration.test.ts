@@ -66,7 +66,7 @@ test('a database in pods copies its source through the loss of a pod, and is cut
   await expectWritesRefused(client);
 
   const orders = await writer.stop();
-  await operate(belay, 'shop', 'Cutover');
+  await operate(belay, 'shop', 'Cutover', { waitForClients: false });
   expect(await ordersOf(client).find().sort({ _id: 1 }).toArray()).toEqual(orders);
   await ordersOf(client).insertOne({ _id: -1 });
   await belay.phase('mdb/shop', 'Running');
@@ -99,6 +99,7 @@ test('a Cutover waits for the copy, and the manifest later recovers the own data
     mongodbResourceRef: { name: 'moved' },
     type: 'Cutover',
     timeout: '10m',
+    waitForClients: false,
   });
   await belay.apply(cutover, manifest, sourceSecret(), ...snapshotStorage(s3));
   await belay.phase('operations.belay.dev/early', 'Succeeded', 600_000);

@@ -76,7 +76,9 @@ export class Migration {
 
   async cutOver(force = false): Promise<void> {
     const { site } = this.#scenario;
-    const operation = await site.inTurn(() => site.stack.operate({ type: 'Cutover', force }, this.#name));
+    // The paused application stays connected.
+    const spec = { type: 'Cutover', force, waitForClients: false } as const;
+    const operation = await site.inTurn(() => site.stack.operate(spec, this.#name));
     await untilSucceeded(this.#scenario, 'operations', operation);
   }
 

@@ -93,9 +93,14 @@ export const cutoverFields = {
     .boolean()
     .optional()
     .describe(
-      'Also wait until the clients that wrote to the source in the last 3 minutes have disconnected, and its index builds have ended.',
+      "Wait until the source's recent writers have disconnected, its periodic writes have stopped, and its index builds have ended. Defaults to true. With false, three seconds without a write are enough, and later writes are lost.",
     ),
 } as const;
+
+export const waitsForClients = (spec: {
+  readonly force?: boolean | undefined;
+  readonly waitForClients?: boolean | undefined;
+}): boolean => !spec.force && spec.waitForClients !== false;
 
 export const MIGRATION_STAGES = [
   'Preparing',

@@ -74,10 +74,23 @@ test('a cutover names the client that still writes', async () => {
   expect(output).not.toContain('Point your applications');
 });
 
+test('a cutover waits for a job that connects only to write, every ten seconds', async () => {
+  await application.close();
+  const runJob = async (): Promise<void> => {
+    const job = await source.connect(WRITER);
+    await job.db('shop').collection('orders').insertOne({});
+    await job.close();
+  };
+  await runJob();
+  const timer = setInterval(runJob, 10_000);
+  const output = await shown('cutover', 'orders', '--timeout', '25s').finally(() => clearInterval(timer));
+  expect(output).toMatch(/the source was not quiet.*--force/);
+  application = await source.connect(WRITER, { appName: 'checkout' });
+});
+
 test('after the cutover, the database has the data, and a late write is shown', async () => {
-  expect(await shown('cutover', 'orders', '--plan')).toMatch(
-    /still connected: .*checkout[\s\S]*no MongoDBUser[\s\S]*no backups/,
-  );
+  const warnings = /still connected: .*checkout[\s\S]*no MongoDBUser[\s\S]*no backups/;
+  await stack.until(async () => warnings.test(await shown('cutover', 'orders', '--plan')), 'the warnings');
   await application.close();
   await follow('cutover');
   application = await source.connect(WRITER);

@@ -144,7 +144,7 @@ test(
   async () => {
     const orders = await writer.stop();
     await shop.caughtUp();
-    await shop.operate({ type: 'Cutover' });
+    await shop.operate({ type: 'Cutover', waitForClients: false });
     await shop.withClient(async (client) => {
       expect(await ordersOf(client).find().sort({ _id: 1 }).toArray()).toEqual(orders);
       expect(await client.db('shop').collection('products').countDocuments()).toBe(PRODUCTS);

@@ -52,9 +52,14 @@ export async function untilPodsDeleted(belay: Installation, name: string): Promi
   await until('the new pods and claims to be deleted', async () => (await belay.kubectl(...own)) === '');
 }
 
-export async function operate(belay: Installation, name: string, type: string): Promise<void> {
+export async function operate(
+  belay: Installation,
+  name: string,
+  type: string,
+  fields: object = {},
+): Promise<void> {
   const operation = `${name}-${Date.now()}`;
-  await belay.apply(resource('Operation', operation, { type, mongodbResourceRef: { name } }));
+  await belay.apply(resource('Operation', operation, { type, mongodbResourceRef: { name }, ...fields }));
   await belay.phase(`operation/${operation}`, 'Succeeded');
 }
 

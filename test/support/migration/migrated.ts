@@ -62,10 +62,10 @@ export class MigratedDatabase extends Database {
     });
   }
 
-  /** Waits for CaughtUp, cuts over, and waits until the database is Ready. Stop the source's writers first. */
+  /** Waits for CaughtUp, cuts over, and waits until the database is Ready. Stop the source's writers first; they may stay connected. */
   async cutOver(): Promise<void> {
     await this.caughtUp();
-    await this.operate({ type: 'Cutover' });
+    await this.operate({ type: 'Cutover', waitForClients: false });
     await this.ready();
   }
 }

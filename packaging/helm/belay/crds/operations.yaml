@@ -62,7 +62,7 @@ spec:
                 end: {description: End the active override., type: boolean}
                 timeout: {description: How long to wait for the writes on the source to stop. Defaults to 5m., type: string}
                 force: {description: "Copy the changes that the source still gives, without waiting for it to be quiet. Writes that were not copied are lost.", type: boolean}
-                waitForClients: {description: "Also wait until the clients that wrote to the source in the last 3 minutes have disconnected, and its index builds have ended.", type: boolean}
+                waitForClients: {description: "Wait until the source's recent writers have disconnected, its periodic writes have stopped, and its index builds have ended. Defaults to true. With false, three seconds without a write are enough, and later writes are lost.", type: boolean}
                 restore: {description: "A Restore of collections. The TTLs that it left out are set, and the TTL monitor is not changed.", type: string}
             status:
               description: The state that the operator last observed.

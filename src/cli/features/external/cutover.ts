@@ -37,7 +37,7 @@ export async function cutover(context: Context, word: string, options: CutoverOp
     type: 'Cutover',
     ...(timeout !== undefined && { timeout: `${Math.ceil(timeout / SECOND)}s` }),
     ...(force && { force }),
-    ...(waitForClients && { waitForClients }),
+    ...(waitForClients !== undefined && { waitForClients }),
   };
   if (!options.plan) await review(context, name, spec);
   if (force && !options.yes && !options.plan)

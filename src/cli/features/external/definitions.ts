@@ -76,13 +76,14 @@ export function migrateCommands(program: CliCommand): void {
     .option('--timeout <duration>', 'how long to wait for the writes to stop (default: 5m)', parseTimeout)
     .option(
       '--wait-for-clients',
-      "also wait until the source's recent writers have disconnected, and its index builds have ended",
+      "wait until the source's recent writers have disconnected, and its index builds have ended (default)",
     )
+    .option('--no-wait-for-clients', 'wait only for three seconds without a write; later writes are lost')
     .option('--force', 'do not wait for the source to be quiet; writes that were not copied are lost')
     .option('-y, --yes', 'do not ask before --force')
     .option('--no-wait', 'do not wait for the operation to finish')
     .option('--plan', 'show the steps without running them')
-    .examples('belay cutover orders --wait-for-clients')
+    .examples('belay cutover orders')
     .run(async (c, o, name) => (await import('./cutover.ts')).cutover(c, name, o));
   program
     .subcommand('restart-migration <name>', 'delete the data that a migration has copied, and copy it again')

@@ -2,7 +2,7 @@
 
 import { belay } from '../../../base/commandLine.ts';
 import { formatLimit, formatList, type Millis } from '../../../base/units.ts';
-import { DEFAULT_CUTOVER_TIMEOUT } from '../../../model/kinds/migration.ts';
+import { DEFAULT_CUTOVER_TIMEOUT, waitsForClients } from '../../../model/kinds/migration.ts';
 import type { OperationSpec } from '../../../model/kinds/operation.ts';
 import type { Warning } from '../../../model/schema/problems.ts';
 import { awaitsCutover } from '../core/activity/migration.ts';
@@ -27,9 +27,10 @@ function copyDraft({ state }: DetailedPreview, { name, migration }: Desired): Dr
 }
 
 function cutoverDrafts(
-  { force, timeout, waitForClients }: Extract<OperationSpec, { type: 'Cutover' }>,
+  spec: Extract<OperationSpec, { type: 'Cutover' }>,
   { name, backup }: Desired,
 ): readonly Draft[] {
+  const { force, timeout } = spec;
   const step = (verb: Draft['verb'], detail: string, impact: string): Draft => ({
     verb,
     targets: [name],
@@ -54,7 +55,7 @@ function cutoverDrafts(
   return [
     step(
       'checkSource',
-      `wait up to ${timeout ?? formatLimit(DEFAULT_CUTOVER_TIMEOUT)} for the source to be quiet${waitForClients ? ', and its writers to disconnect' : ''}`,
+      `wait up to ${timeout ?? formatLimit(DEFAULT_CUTOVER_TIMEOUT)} for the source to be quiet${waitsForClients(spec) ? ', and its writers to disconnect' : ''}`,
       'you must stop the writes',
     ),
     step(
@@ -101,10 +102,12 @@ export function withMigrationPreview(
 export function cutoverWarnings(input: PlannerInput, operation: OperationSpec): readonly Warning[] {
   if (operation.type !== 'Cutover') return [];
   const { observed, desired } = input;
-  const risks = operation.waitForClients ? undefined : jobReport(input)?.progress?.risks;
+  const risks = jobReport(input)?.progress?.risks;
+  const consequence = waitsForClients(operation)
+    ? 'the cutover waits for that to end'
+    : 'later changes are lost';
   const warnings = {
-    source:
-      risks && `${risksText(risks)}; their later changes are lost, unless you wait with --wait-for-clients`,
+    source: risks && `${risksText(risks)}; ${consequence}`,
     users:
       observed.users.every(({ deleting }) => deleting) &&
       `${desired.name} has no MongoDBUser, so applications cannot log in; declare one first`,

@@ -296,7 +296,10 @@ describe('the cutover', () => {
     const migration = Migration.caughtUp();
     migration.request({ ...CUTOVER, timeout: '1m' });
     migration.now += 10 * SECOND;
-    expect(wantedControls(migration.scene()).cutover).toEqual({ id: 'op-1', timeoutMillis: 50 * SECOND });
+    expect(wantedControls(migration.scene()).cutover).toMatchObject({
+      id: 'op-1',
+      timeoutMillis: 50 * SECOND,
+    });
     expect(migration.perform()).toEqual(['runMigration orders-0']);
     migration.report({
       progress: { ...FOLLOWING, stage: 'cuttingOver' },
@@ -347,6 +350,16 @@ describe('the cutover', () => {
     migration.now += HOUR;
     expect(migration.result).toBe('Succeeded');
     expect(migration.state.ended[0]?.message).toContain('k_1 of shop.orders');
+  });
+
+  test.each([
+    [{}, true],
+    [{ waitForClients: false }, undefined],
+    [{ force: true }, undefined],
+  ])('with %j, the agent is asked to wait for clients: %s', (fields, waits) => {
+    const migration = Migration.caughtUp();
+    migration.request({ ...CUTOVER, ...fields });
+    expect(wantedControls(migration.scene()).cutover?.waitsForClients).toBe(waits);
   });
 
   test('it is cancelled only when an agent confirms that the target is closed', () => {

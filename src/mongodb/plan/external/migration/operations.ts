@@ -2,7 +2,7 @@
 
 import { valueOr } from '../../../../base/result.ts';
 import { formatDuration, formatList, MINUTE, type Millis } from '../../../../base/units.ts';
-import { DEFAULT_CUTOVER_TIMEOUT } from '../../../../model/kinds/migration.ts';
+import { DEFAULT_CUTOVER_TIMEOUT, waitsForClients } from '../../../../model/kinds/migration.ts';
 import { parseDuration } from '../../../../model/schema/quantity.ts';
 import { isLastRound } from '../../../../protocol/migration.ts';
 import { awaitsCutover, bypassesWriteBlock } from '../../core/activity/migration.ts';
@@ -26,6 +26,9 @@ import { withMigration } from './update.ts';
 
 /** How long a cutover waits for an agent to confirm that it has given up, or that expiry is on. */
 const CONFIRMATION_LIMIT: Millis = MINUTE;
+
+const WAYS_FORWARD =
+  'Stop the writers. If a client only reads, pass --no-wait-for-clients (spec.waitForClients: false); to lose its writes, pass --force (spec.force: true)';
 
 function commonRefusal({ state, desired }: PlannerInput): string | null {
   if (state.migration === undefined) return `${desired.name} was not created with spec.migration`;
@@ -81,7 +84,7 @@ function beforeCutover(input: PlannerInput, operation: Running<'Cutover'>): Prog
     return failed(
       own.sourceWrites === undefined
         ? `the cutover did not finish within ${limit}: ${own.error ?? interruptionOf(input) ?? 'the copy has not caught up'}`
-        : `the source was not quiet within ${limit}: ${sourceWritesText(own.sourceWrites)}`,
+        : `the source was not quiet within ${limit}: ${sourceWritesText(own.sourceWrites)}. ${WAYS_FORWARD}`,
     );
   const isFinishing = report?.state === 'running' && isLastRound(report.progress?.stage);
   if (isFinishing || now - operation.startedAt < timeoutMillis + CONFIRMATION_LIMIT) return RUNNING;
@@ -105,10 +108,16 @@ export const CUTOVER: OperationRule<'Cutover', 'Cutover'> = {
     if (failure?.resumable === false && !spec.force) return `the migration has failed: ${failure.message}`;
     return isVerified(input) ? null : 'the copy has not been verified yet; wait for the condition CaughtUp';
   },
-  begin: ({ state }, { spec: { timeout, force = false, waitForClients } }) => {
+  begin: ({ state }, { spec }) => {
+    const { timeout, force = false } = spec;
     const timeoutMillis = valueOr(parseDuration(timeout ?? ''), DEFAULT_CUTOVER_TIMEOUT);
     return {
-      work: { kind: 'Cutover', timeoutMillis, force, ...(waitForClients && { waitsForClients: true }) },
+      work: {
+        kind: 'Cutover',
+        timeoutMillis,
+        force,
+        ...(waitsForClients(spec) && { waitsForClients: true }),
+      },
       // A forced cutover is another job, which must not end with the failure of the copy.
       state: force ? withMigration(state, { failure: undefined }) : state,
     };

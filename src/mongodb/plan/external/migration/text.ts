@@ -1,7 +1,7 @@
 /** Describes the writes that reach a migration's source. */
 
 import { formatDuration, formatList } from '../../../../base/units.ts';
-import { RECENT_WRITES, type SourceWrites } from '../../../../protocol/migrationProgress.ts';
+import type { SourceWrites } from '../../../../protocol/migrationProgress.ts';
 
 type Client = SourceWrites['clients'][number];
 
@@ -16,17 +16,19 @@ function clientText({ address, application, user }: Client): string {
   return names.length === 0 ? address : `${address} (${names.join(', ')})`;
 }
 
-/** Describes the clients and index builds that can still change a source without current writes. */
-export function risksText({ inProgress, clients, indexBuilds = [] }: SourceWrites): string {
-  const recently = `in the last ${formatDuration(RECENT_WRITES)}`;
-  return [
-    inProgress === null && `it may have had writes ${recently}, and does not list its clients`,
+/** Describes the clients, jobs and index builds that can still change a source without current writes. */
+export function risksText(risks: SourceWrites): string {
+  const { inProgress, clients, indexBuilds = [], periodic = [] } = risks;
+  const texts = [
+    inProgress === null && 'it may have had recent writes, and does not list its clients',
     clients.length > 0 &&
-      `clients that may have written ${recently} are still connected: ${[...new Set(clients.map(clientText))].join(', ')}`,
+      `clients that may have written recently are still connected: ${[...new Set(clients.map(clientText))].join(', ')}`,
+    ...periodic.map(
+      ({ namespace, periodMillis }) => `${namespace} is written about every ${formatDuration(periodMillis)}`,
+    ),
     indexBuilds.length > 0 && `these indexes are still being built: ${indexBuilds.join(', ')}`,
-  ]
-    .filter(Boolean)
-    .join('; ');
+  ];
+  return texts.filter(Boolean).join('; ') || 'its last write may be only seconds ago';
 }
 
 export function sourceWritesText(activity: SourceWrites): string {

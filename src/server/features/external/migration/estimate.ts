@@ -17,7 +17,7 @@ const BYTES_PER_SECOND: Bytes = 15 * MIB;
 /** To create a collection or an index on a majority of the target. */
 const TIME_PER_INDEX: Millis = 100;
 /** To observe that the source is quiet, apply its last changes and lift the target's write block. */
-const CUTOVER_TIME: Millis = 15 * SECOND;
+const CUTOVER_TIME: Millis = 30 * SECOND;
 /** To compare the options and indexes of a collection at the cutover. */
 const TIME_PER_COMPARISON: Millis = 2;
 
