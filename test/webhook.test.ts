@@ -8,7 +8,6 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { StoredObject } from '../src/engine/store.ts';
 import { type MongoDB, type MongoDBSpec, seriesOf } from '../src/model/index.ts';
-import { CURRENT_REVISION, REVISION_ANNOTATION } from '../src/model/kinds/specRevision.ts';
 import type { Loose } from '../src/model/schema/paths.ts';
 import { groupsOf } from '../src/mongodb/plan/core/topology.ts';
 import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
@@ -242,10 +241,9 @@ test('B1.4 the control plane accepts every change that the webhook admits', {
       stage: 'active',
       role: spec.type !== 'ShardedCluster' ? 'replica' : i === 0 ? 'config' : replicaSet ? 'shard' : 'router',
     }));
-    const metadata = { ...METADATA, annotations: { [REVISION_ANNOTATION]: CURRENT_REVISION } };
     const stored = {
       kind: 'MongoDB',
-      metadata,
+      metadata: METADATA,
       spec,
       status: { phase: 'Ready', featureCompatibilityVersion: fcv, members },
     };

@@ -157,9 +157,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     const { uid } = object.metadata;
     const [row, entries] = await Promise.all([store.loadState(uid), store.openIntents(uid)]);
     const state =
-      row === null
-        ? await provider.initialState(object, provider.desired(object))
-        : (provider.migrateState?.(row.value) ?? (row.value as State));
+      row === null ? await provider.initialState(object, provider.desired(object)) : (row.value as State);
     return {
       version: row?.version ?? 0,
       state,

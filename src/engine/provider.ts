@@ -75,8 +75,6 @@ export interface Provider<
   /** With the state, it includes the parts that have left the spec and are still needed. */
   desired(object: StoredObject<Kind>, state?: State): Desired;
   initialState(object: StoredObject<Kind>, desired: Desired): Promise<State>;
-  /** Converts persisted state, possibly from an earlier release, to the current shape. */
-  migrateState?(value: unknown): State;
   /** Overrides REQUEUE_PENDING and REQUEUE_CONVERGED. */
   intervals?(desired: Desired): { readonly pendingInterval: Millis; readonly convergedInterval: Millis };
   /** Defers reconciling, for example while agents reconnect after startup. */

@@ -1,7 +1,7 @@
 /** The life of a three-member replica set on one host. Each test builds on the one before. */
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { migrateState } from '../../src/mongodb/plan/core/migrateState.ts';
+import type { State } from '../../src/mongodb/plan/core/types.ts';
 import { systemClock } from '../../src/server/core/clock.ts';
 import { openStore } from '../../src/store/open.ts';
 import { mongosh, noMongosh, noPymongo, python } from '../support/clients.ts';
@@ -118,7 +118,7 @@ test('A2.1 A2.2 A2.3 the stored state matches the replica set and the resources 
   const config = await db.replicaSetConfig();
   await killChild(stack.server.process);
   const store = await openStore(path.join(stack.dir, 'server', 'belay.db'), { clock: systemClock });
-  const state = migrateState((await store.loadState(uid))?.value);
+  const state = (await store.loadState(uid))?.value as State;
   await store.close();
   stack.server = await stack.startServer('server');
 

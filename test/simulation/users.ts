@@ -5,7 +5,6 @@ import { secret } from '../../src/base/secret.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import { type MongoDBSpec, validate } from '../../src/model/index.ts';
 import { unsupportedFeatures } from '../../src/model/kinds/platforms.ts';
-import { CURRENT_REVISION, REVISION_ANNOTATION } from '../../src/model/kinds/specRevision.ts';
 import {
   CANCEL_ANNOTATION,
   CLUSTER_FINALIZER,
@@ -202,10 +201,7 @@ export class Users {
       throw new BelayError('Invalid', `${problem?.path}: ${problem?.message}`);
     }
     const finalizers = [kind === 'MongoDB' ? CLUSTER_FINALIZER : USER_FINALIZER];
-    // Without the annotation, Belay treats a spec as one of an earlier release.
-    const annotations = this.#sim.storage === undefined ? {} : { [REVISION_ANNOTATION]: CURRENT_REVISION };
-    if (current === null)
-      return userStore.create({ ...key(kind, name), annotations, finalizers, spec: admitted });
+    if (current === null) return userStore.create({ ...key(kind, name), finalizers, spec: admitted });
     if (current.metadata.deletionTimestamp !== null) throw new BelayError('BeingDeleted', name);
     return userStore.update(key(kind, name), { spec: admitted });
   }

@@ -5,7 +5,6 @@
 
 import type { LockRequest } from '../../base/lock.ts';
 import type { Millis } from '../../base/units.ts';
-import { translateReleased } from '../../model/released/texts.ts';
 import type { LockManager } from './lockManager.ts';
 import type { LockResult, RequestInput } from './requests.ts';
 import { resolve } from './resolve.ts';
@@ -74,8 +73,7 @@ export function admitMember(
 }
 
 /** The database and purpose of Belay's own request; null for a user's task. */
-export const holdOf = (entry: Entry): Entry['hold'] | null =>
-  isInternal(entry) ? translateReleased('lock', entry).hold : null;
+export const holdOf = (entry: Entry): Entry['hold'] | null => (isInternal(entry) ? entry.hold : null);
 
 /** The entry has the request's priority, mode and member. */
 export const isSameRequest = (entry: Entry, request: LockRequest): boolean =>

@@ -17,9 +17,10 @@ import {
 import { mongodbStatusSchema } from './mongodbStatus.ts';
 import { securitySchema } from './security.ts';
 import { MAX_SHARDS } from './shards.ts';
-import { DEFAULT_VOLUME_SIZE } from './specRevision.ts';
 import { timingSchema } from './timing.ts';
 import { watchSchema } from './watch.ts';
+
+export const DEFAULT_VOLUME_SIZE = '10Gi';
 
 /** Default port of a member. */
 export const DEFAULT_PORT = 27017;

@@ -20,7 +20,6 @@ import {
   shardSections,
   splitByOverride,
 } from './shards.ts';
-import { DEFAULT_VOLUME_SIZE } from './specRevision.ts';
 import { isWatched, watchChangeProblems } from './watch.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };
@@ -154,11 +153,7 @@ function checkShrinking(before: Loose, old: Loose, next: Loose, problems: Proble
   }
   for (const { index, stored } of shards) {
     const [was, is] = [old, next].map((spec) => inherited(shardSections(spec, index), 'storage', 'size'));
-    const inherits = was?.path === 'spec.shard.storage.size' && is?.path === 'spec.storage.size';
-    const sizes = inherits
-      ? sizeChange(old, next, ['shard', 'storage', 'size'])
-      : [textAt(was?.value), textAt(is?.value)];
-    const message = shrinkProblem(sizes, largestVolume(stored, ['shard']));
+    const message = shrinkProblem([textAt(was?.value), textAt(is?.value)], largestVolume(stored, ['shard']));
     if (is !== undefined && message !== null) problems.push({ path: is.path, message });
   }
 }
@@ -177,8 +172,7 @@ function shrinkProblem(
 /** The old and new size at a path. A component without a size inherits spec.storage.size. */
 function sizeChange(old: Loose, next: Loose, path: readonly string[]): readonly (string | undefined)[] {
   const [was, is] = [textAt(old, ...path), textAt(next, ...path)];
-  // Admission keeps a stored default that is larger than the inherited size.
-  if (is === undefined && (was === undefined || was === DEFAULT_VOLUME_SIZE)) return [];
+  if (is === undefined && was === undefined) return [];
   return [was ?? textAt(old, 'storage', 'size'), is ?? textAt(next, 'storage', 'size')];
 }
 

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { MANAGED_KEYS } from '../mongodb/managedKeys.ts';
 import type { Loose } from '../schema/paths.ts';
 import { type CurrentObject, validate } from '../validate.ts';
-import { CURRENT_REVISION, REVISION_ANNOTATION } from './specRevision.ts';
 
 const documentOf = (additionalMongodConfig: Loose, spec: Loose = {}): Loose => ({
   apiVersion: 'belay.dev/v1',
@@ -19,8 +18,8 @@ const documentOf = (additionalMongodConfig: Loose, spec: Loose = {}): Loose => (
   },
 });
 
-function running(config: Loose, status: Loose = {}, revision = CURRENT_REVISION): { current: CurrentObject } {
-  const metadata = { name: 'orders', annotations: { [REVISION_ANNOTATION]: revision } };
+function running(config: Loose, status: Loose = {}): { current: CurrentObject } {
+  const metadata = { name: 'orders' };
   const members = [{ role: 'replica', stage: 'active' }];
   return {
     current: {
@@ -92,7 +91,6 @@ test('the storage layout can change only before data exists, or to repair a memb
   for (const stored of [
     running(layout, { members: [{ role: 'replica', stage: 'planned' }] }),
     running(layout, { conditions: [{ reason: 'ProcessFailing' }] }),
-    running(layout, { phase: 'Reconciling' }, ''),
   ])
     expect(validate(documentOf({}), stored).problems).toEqual([]);
 });

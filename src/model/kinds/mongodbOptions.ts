@@ -21,7 +21,6 @@ import { isMap, type Loose, listAt, mapAt, splitPath, textAt, valueAt } from '..
 import type { Warning } from '../schema/problems.ts';
 import { nearest } from '../schema/suggest.ts';
 import { overrideSections, shardSections, splitByOverride } from './shards.ts';
-import { hasCurrentRevision } from './specRevision.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };
 type Options = ReadonlyMap<string, unknown>;
@@ -237,8 +236,7 @@ function checkLayoutChange(before: Loose, path: string, found: Found): void {
     ['ProcessFailing', 'SnapshotRejected'].includes(textAt(condition, 'reason') ?? ''),
   );
   // Earlier releases accepted such a change, and reverting it is the only repair.
-  const unfinished = !hasCurrentRevision(before['metadata']) && textAt(before, 'status', 'phase') !== 'Ready';
-  if (failing || unfinished) {
+  if (failing) {
     const message =
       'must match the existing data files; a member whose files were created with another value will not start';
     found.warnings.push({ path, message, once: true });

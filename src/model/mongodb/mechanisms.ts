@@ -1,16 +1,26 @@
-/**
- * Carries spec.security.authentication.modes to the agent, as setParameter.authenticationMechanisms of the member's
- * configuration. A list is enforced. A comma-separated string is what the first release sent and never rendered; it stays
- * unrendered and byte-identical, so that neither an upgrade nor a crash restart changes who can log in.
- */
+/** Carries spec.security.authentication.modes to the agent, as setParameter.authenticationMechanisms of the member's configuration. */
 import { type Loose, mapAt, valueAt } from '../schema/paths.ts';
 
+/**
+ * On a database of Belay 0.1.0: the text that its members got in place of a list, and for which an agent leaves the parameter
+ * unset. They keep getting it while the spec has the server's default modes, because an agent restarts a member for any other value.
+ */
+export const UNSET_MECHANISMS_ANNOTATION = 'belay.dev/unset-mechanisms';
+
+/** The modes with which clients can authenticate while the parameter is unset. */
+export const defaultModes = (tlsMode: string | undefined): readonly string[] => [
+  'SCRAM-SHA-256',
+  'SCRAM-SHA-1',
+  ...(tlsMode === 'disabled' || tlsMode === 'allowTLS' ? [] : ['X509']),
+];
+
 /** SCRAM-SHA-256 is always included, because members and system users authenticate with it. */
-export function withMechanisms(config: Loose, modes: readonly string[], enforce: boolean): Loose {
-  const names = [...new Set(['SCRAM-SHA-256', ...modes])].map((mode) =>
-    mode === 'X509' ? 'MONGODB-X509' : mode,
-  );
-  const authenticationMechanisms = enforce ? names.toSorted() : names.join(',');
+export const mechanismsOf = (modes: readonly string[]): readonly string[] =>
+  [...new Set(['SCRAM-SHA-256', ...modes])].map((mode) => (mode === 'X509' ? 'MONGODB-X509' : mode));
+
+/** `unset` is sent in place of the list. */
+export function withMechanisms(config: Loose, modes: readonly string[], unset?: string): Loose {
+  const authenticationMechanisms = unset ?? mechanismsOf(modes).toSorted();
   return { ...config, setParameter: { authenticationMechanisms, ...mapAt(config, 'setParameter') } };
 }
 

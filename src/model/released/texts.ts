@@ -1,6 +1,7 @@
 /**
- * Belay 0.4.0 and earlier stored and sent some causes only as text. `translateReleased` adds their codes where such data
- * enters, so no other code matches a text that Belay wrote. The texts here are those of the releases, and never change.
+ * Belay 0.4.0 and earlier stored and sent some causes only as text. `translateReleased` adds their codes in the store's migration,
+ * and where such data enters from a storage, an agent's journal or a Kubernetes resource. So no other code matches a text that
+ * Belay wrote. The texts here are those of the releases, and never change.
  */
 import { SECOND } from '../../base/units.ts';
 import type { RangeEndCode } from '../kinds/rangeEnd.ts';

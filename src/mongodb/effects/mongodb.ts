@@ -15,7 +15,6 @@ import { withPatch } from '../plan/core/activity/patch.ts';
 import { withLeavingShards } from '../plan/core/activity/shardRemoval.ts';
 import type { Plan, Step, StepResult } from '../plan/core/decisions.ts';
 import { views } from '../plan/core/interpret.ts';
-import { migrateState } from '../plan/core/migrateState.ts';
 import { type ProblemDraft, problemsOf } from '../plan/core/problems.ts';
 import { initialState, isInfrastructure } from '../plan/core/state.ts';
 import type { Disruption } from '../plan/core/stepDefinition.ts';
@@ -99,7 +98,6 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
     desired: (object, state) =>
       state ? withPatch(withLeavingShards(desiredOf(object), state), state) : desiredOf(object),
     initialState: async (_, desired) => initialState(desired),
-    migrateState,
     intervals: timingOf,
     deferUntil: (cluster) => reconnectDeadline(deps, cluster),
     cachedInputs: (cluster) => cachedInputs(deps, cluster),

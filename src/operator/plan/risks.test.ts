@@ -6,12 +6,9 @@ const RISK = { reason: 'ClaimTerminating', object: 'claim', message: 'it is bein
 const FILLING = { code: 'DiskFilling', since: '1970-01-01T00:00:00Z', message: 'it fills' };
 const REPEATED = { ...FILLING, code: 'DataAtRisk', subject: RISK.object, message: RISK.message };
 
-test.each([
-  ['a current', { problems: [REPEATED, FILLING] }],
-  ['a released', {}],
-])('the risks that %s control plane repeats are not copied as warnings', (_, status) => {
+test('the risks that the control plane repeats are not copied as warnings', () => {
   const warnings = [riskWarning('DataAtRisk', RISK), FILLING.message];
-  expect(otherWarnings({ ...status, warnings })).toEqual([FILLING.message]);
+  expect(otherWarnings({ problems: [REPEATED, FILLING], warnings })).toEqual([FILLING.message]);
 });
 
 test('a risk is a problem for as long as the operator sees it, and keeps its start', () => {

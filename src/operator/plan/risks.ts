@@ -2,7 +2,6 @@
 import { formatCount, formatMoment, type Millis } from '../../base/units.ts';
 import { RISK_CODES, type Risk, type RiskCode } from '../../model/kinds/risk.ts';
 import { warningText } from '../../model/kinds/statusProblem.ts';
-import { isReleasedRiskWarning } from '../../model/released/problems.ts';
 import type { Loose } from '../../model/schema/paths.ts';
 import { EVENT_MESSAGE_LIMIT } from './health.ts';
 import { type Reported, reportedIn } from './reported.ts';
@@ -15,8 +14,6 @@ const isRisk = ({ code }: Problems[number]): boolean => RISK_CODES.some((own) =>
 /** The warnings of a status, without those for the operator's risks. */
 export function otherWarnings(status: Loose | undefined): readonly string[] {
   const { problems, warnings } = reportedIn(status);
-  if (!Array.isArray(status?.['problems']))
-    return warnings.filter((warning) => !isReleasedRiskWarning(warning));
   const risks = problems.filter(isRisk).map(warningText);
   return warnings.filter((warning) => !risks.includes(warning));
 }

@@ -4,7 +4,6 @@ import type { MongoDBStatus } from '../../model/index.ts';
 import type { AlertType } from '../../model/kinds/alertTypes.ts';
 import { problemInfo } from '../../model/kinds/problemTable.ts';
 import { endFields, knownEnd, type RangeEndCode } from '../../model/kinds/rangeEnd.ts';
-import { releasedArchiveAlerts } from '../../model/released/problems.ts';
 
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 
@@ -35,7 +34,7 @@ export function archiveGaps({
 
 /** The alerts that the problems in the status call for. */
 const alertsOf = (status: Partial<MongoDBStatus>): readonly AlertType[] =>
-  status.problems?.flatMap(({ code }) => problemInfo(code)?.alert ?? []) ?? releasedArchiveAlerts(status);
+  status.problems?.flatMap(({ code }) => problemInfo(code)?.alert ?? []) ?? [];
 
 export const isOplogRunningOut = (status: Partial<MongoDBStatus>): boolean =>
   alertsOf(status).includes('ArchiveOplogRunningOut');

@@ -26,7 +26,6 @@ import { fieldChangeWarnings, fieldWarnings, writeStallWarnings } from '../../mo
 import { annotationsOf } from './annotations.ts';
 import { memoryProblems } from './memory.ts';
 import { secretProblems } from './secretDocuments.ts';
-import { revise } from './specRevision.ts';
 
 export type Admitted =
   | {
@@ -92,13 +91,7 @@ export function admit(
   const database = result.object;
   // The adoption of a watched replica set creates all its members.
   const managed = isKind(current, 'MongoDB') && !isWatched(current) ? current : null;
-  const { spec, annotations, warnings } = revise(database.spec, managed);
-  const object = admitted(
-    { ...database, spec },
-    [...result.warnings, ...warningsFor(spec, managed), ...warnings],
-    current,
-  );
-  return { ...object, annotations: { ...object.annotations, ...annotations } };
+  return admitted(database, [...result.warnings, ...warningsFor(database.spec, managed)], current);
 }
 
 function warningsFor(spec: MongoDBSpec, current: StoredObject<'MongoDB'> | null): readonly Warning[] {

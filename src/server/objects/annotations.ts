@@ -7,7 +7,6 @@ import {
   ORIGIN_ANNOTATION,
   type Warning,
 } from '../../model/index.ts';
-import { REVISION_ANNOTATION } from '../../model/kinds/specRevision.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../model/kinds/storageSource.ts';
 import {
   APPROVAL_ANNOTATION,
@@ -29,7 +28,7 @@ const CONVERTED: ReadonlySet<string> = new Set([
   FIND_EARLIER_DATA_ANNOTATION,
 ]);
 /** Recomputed on every apply. */
-const COMPUTED: ReadonlySet<string> = new Set([WARNINGS_ANNOTATION, KEPT_ANNOTATION, REVISION_ANNOTATION]);
+const COMPUTED: ReadonlySet<string> = new Set([WARNINGS_ANNOTATION, KEPT_ANNOTATION]);
 /** The server changes these by itself, so an outdated value in an exported object causes no warning. */
 const REPORTED: ReadonlySet<string> = new Set([
   DRILLS_ANNOTATION,

@@ -5,7 +5,6 @@ import type { MongoDBSpec } from '../../model/kinds/mongodb.ts';
 import { withPatch } from '../../mongodb/plan/core/activity/patch.ts';
 import { withLeavingShards } from '../../mongodb/plan/core/activity/shardRemoval.ts';
 import { views } from '../../mongodb/plan/core/interpret.ts';
-import { migrateState } from '../../mongodb/plan/core/migrateState.ts';
 import type { PlannerInput } from '../../mongodb/plan/core/planner.ts';
 import { initialState } from '../../mongodb/plan/core/state.ts';
 import type { Desired, State } from '../../mongodb/plan/core/types.ts';
@@ -14,7 +13,7 @@ import type { ApiDeps } from '../deps.ts';
 
 export const stateOf = async ({ store }: Pick<ApiDeps, 'store'>, desired: Desired): Promise<State> => {
   const stored = await store.loadState(desired.uid);
-  return stored === null ? initialState(desired) : migrateState(stored.value);
+  return stored === null ? initialState(desired) : (stored.value as State);
 };
 
 export async function sceneOf(deps: ApiDeps, cluster: StoredObject<'MongoDB'>): Promise<PlannerInput> {

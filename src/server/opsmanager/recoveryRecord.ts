@@ -21,6 +21,7 @@ import { keptBy } from '../../mongodb/plan/protection/restore/state.ts';
 import { markRestored } from '../../mongodb/plan/repair/restoredState.ts';
 import type { MasterKey } from '../../security/seal.ts';
 import { seal, unseal } from '../../security/seal.ts';
+import { RECORD_SCHEMA, recordInSchema7 } from '../../store/schema7/records.ts';
 import type { ApiDeps } from '../deps.ts';
 import { ApiError } from '../features/projects/errors.ts';
 import type { Project } from '../features/projects/projects.ts';
@@ -34,6 +35,7 @@ const SEALED_AS = 'opsmanager/recovery-record';
 const LEASES_ADVANCED = 'leasesAdvancedAt';
 
 interface RecoveryRecord {
+  readonly schema?: number;
   readonly createdAt: Millis;
   readonly project: Project;
   readonly database: StoredObject<'MongoDB'>;
@@ -103,6 +105,7 @@ export async function exportRecord(
   }
   const installation = state.installation ?? (await store.getSetting('installation')) ?? '';
   const record: RecoveryRecord = {
+    schema: RECORD_SCHEMA,
     createdAt: clock.now(),
     project,
     database,
@@ -117,7 +120,7 @@ export async function exportRecord(
 /** Throws `MasterKeyWrong` or `SealBroken`. */
 export function openRecord(masterKey: MasterKey, text: string): RecoveryRecord {
   const packed = unseal(masterKey, SEALED_AS, Buffer.from(text, 'base64')).reveal();
-  return JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
+  return recordInSchema7(JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString()));
 }
 
 /**

@@ -395,13 +395,7 @@ test("a document sets user annotations but not Belay's own, and obsolete warning
   const key = { kind: 'MongoDB', namespace: 'default', name: 'my-replica-set' };
   const annotations = async () => (await store.get(key))?.metadata.annotations ?? {};
   expect(Object.keys(await annotations()).sort()).toEqual(
-    [
-      'belay.dev/kept-fields',
-      'belay.dev/origin',
-      'belay.dev/requested-version',
-      'belay.dev/spec-revision',
-      'belay.dev/warnings',
-    ].sort(),
+    ['belay.dev/kept-fields', 'belay.dev/origin', 'belay.dev/requested-version', 'belay.dev/warnings'].sort(),
   );
   await store.update(key, { annotations: { ...(await annotations()), 'belay.dev/internal': 'x' } });
   const stored = (await store.get(key))?.spec as { storage: { size: string } };

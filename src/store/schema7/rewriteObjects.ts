@@ -1,5 +1,8 @@
 /** Applies the rewrites of schema 7 to a store. */
+
 import { sql } from 'kysely';
+import { translateReleased } from '../../model/released/texts.ts';
+import { listAt } from '../../model/schema/paths.ts';
 import type { Tx } from '../dialect.ts';
 import type { ObjectsTable } from '../schema.ts';
 import { toSchema7 } from './rewrites.ts';
@@ -24,6 +27,18 @@ async function* rowsOf(tx: Tx): AsyncGenerator<Row> {
     yield* page;
   } while (page.length === PAGE);
 }
+
+/** Belay's own maintenance locks are in a state that belongs to no object. */
+async function rewriteLocks(tx: Tx): Promise<void> {
+  const row = await tx.selectFrom('states').selectAll().where('uid', '=', 'maintenance').executeTakeFirst();
+  if (row === undefined) return;
+  const locks = JSON.parse(row.value);
+  const holds = listAt(locks, 'holds').map((lock) => translateReleased('lock', lock));
+  await saveState(tx, row.uid, JSON.stringify({ ...locks, holds }));
+}
+
+const saveState = (tx: Tx, uid: string, value: string): Promise<unknown> =>
+  tx.updateTable('states').set({ value, version: sql<number>`version + 1` }).where('uid', '=', uid).execute();
 
 /**
  * A rewritten object gets a new resourceVersion, so that a client cannot write back what it read before. It keeps its
@@ -50,13 +65,9 @@ export async function rewriteObjects(tx: Tx): Promise<void> {
         .where('uid', '=', uid)
         .execute();
     const value = JSON.stringify(result.state);
-    if (row.state !== null && value !== row.state)
-      await tx
-        .updateTable('states')
-        .set({ value, version: sql<number>`version + 1` })
-        .where('uid', '=', uid)
-        .execute();
+    if (row.state !== null && value !== row.state) await saveState(tx, uid, value);
   }
+  await rewriteLocks(tx);
   await tx.deleteFrom('changes').execute();
   await tx.updateTable('sequence').set({ version, kept: version }).execute();
 }

@@ -1,10 +1,14 @@
 import { addCodes } from './codes.ts';
+import { completeFirstState } from './firstState.ts';
+import { applySpecRevision } from './specRevision.ts';
 import type { Rewrite, Stored } from './stored.ts';
 
 /** Each one receives the result of the one before it. */
 const REWRITES: readonly Rewrite[] = [
   // The formats of earlier releases.
   addCodes,
+  completeFirstState,
+  applySpecRevision,
   // The defaults that 0.8.0 changed.
 ];
 

@@ -7,7 +7,7 @@ import { commandLine } from '../../../base/commandLine.ts';
 import { ignoring, permanent, usage } from '../../../base/error.ts';
 import { definedFields } from '../../../base/records.ts';
 import { isDnsLabel, validate } from '../../../model/index.ts';
-import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/specRevision.ts';
+import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/mongodb.ts';
 import { DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
 import { locate } from '../../core/connection/client.ts';
 import { type Context, kindOf, printResult } from '../../core/context.ts';

@@ -19,11 +19,14 @@ import { namedSource } from '../../../model/kinds/dataSource.ts';
 import { parallelShardsOf } from '../../../model/kinds/parallelShards.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { memberX509Obstacle } from '../../../model/kinds/security.ts';
-import { hasCurrentRevision } from '../../../model/kinds/specRevision.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
 import { timingFrom } from '../../../model/kinds/timing.ts';
 import { withClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
-import { withMechanisms } from '../../../model/mongodb/mechanisms.ts';
+import {
+  defaultModes,
+  UNSET_MECHANISMS_ANNOTATION,
+  withMechanisms,
+} from '../../../model/mongodb/mechanisms.ts';
 import { isMap, type Loose } from '../../../model/schema/paths.ts';
 import { desiredExposure } from '../changes/exposure/policy.ts';
 import type {
@@ -34,7 +37,6 @@ import type {
   DesiredWindow,
 } from '../core/types.ts';
 import { desiredBackup, keepsBackups, millisOf } from '../protection/backup/desired.ts';
-import { earlierRevisionWarnings } from './warnings.ts';
 
 export interface DesiredSource {
   readonly metadata: {
@@ -51,14 +53,12 @@ export interface DesiredSource {
 /** Translates an admitted spec (validated, defaults filled in, version resolved to a pinned build). */
 export function desiredFrom(source: DesiredSource): Desired {
   const { metadata, spec } = source;
-  const current = hasCurrentRevision(metadata);
   const configOf = (given: Loose): Loose =>
     withClientCertificates(
-      withMechanisms(nestConfig(given), spec.security.authentication.modes, current),
+      withMechanisms(nestConfig(given), spec.security.authentication.modes, unsetMechanismsOf(source)),
       spec.security.authentication.requireClientTLSAuthentication,
     );
   return {
-    ...(current ? {} : { earlierRevision: { warnings: earlierRevisionWarnings(spec) } }),
     uid: metadata.uid,
     namespace: metadata.namespace,
     name: metadata.name,
@@ -113,6 +113,12 @@ export function desiredFrom(source: DesiredSource): Desired {
     ...desiredExposure(spec),
     ...(spec.dataAccess?.enabled ? { dataAccess: spec.dataAccess } : {}),
   };
+}
+
+function unsetMechanismsOf({ metadata, spec: { security } }: DesiredSource): string | undefined {
+  const listed = new Set<string>(security.authentication.modes);
+  const hasDefaults = defaultModes(security.tls.mode).every((mode) => listed.has(mode));
+  return hasDefaults ? metadata.annotations?.[UNSET_MECHANISMS_ANNOTATION] : undefined;
 }
 
 function setNameOf({ metadata, spec }: DesiredSource): Pick<Desired, 'replicaSetName'> {

@@ -2,9 +2,9 @@
 
 import { formatDuration } from '../../../base/units.ts';
 import type { MongoDBSpec, Warning } from '../../../model/index.ts';
+import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/mongodb.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { onlineSnapshotProblem, writeStallLimit } from '../../../model/kinds/snapshotRules.ts';
-import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/specRevision.ts';
 import { stable } from '../core/configInputs.ts';
 
 const MODES = 'spec.security.authentication.modes';
@@ -17,7 +17,15 @@ export function fieldChangeWarnings(before: MongoDBSpec, after: MongoDBSpec): re
   const kept = 'applies only to new members; existing members are not moved';
   const shardsOf = (spec: MongoDBSpec): number => (spec.type === 'ShardedCluster' ? spec.shardCount : 0);
   const hasSha1 = (spec: MongoDBSpec): boolean => spec.security.authentication.modes.includes('SCRAM-SHA-1');
+  const removed = before.security.authentication.modes.filter(
+    (mode) => mode !== 'SCRAM-SHA-256' && !after.security.authentication.modes.includes(mode),
+  );
   return [
+    ...when(
+      removed.length > 0,
+      MODES,
+      `no longer lists ${removed.join(' and ')}: each member restarts, and then refuses the clients that use it`,
+    ).map((warning): Warning => ({ ...warning, once: true })),
     ...when(
       (before.security.tls.certsSecretPrefix === undefined) !==
         (after.security.tls.certsSecretPrefix === undefined) &&
@@ -168,18 +176,4 @@ function componentWarnings(spec: MongoDBSpec): readonly Warning[] {
       `has no effect: spec.shard.storage.size (${shard.storage.size}) and spec.configSrv.storage.size (${configSrv.storage.size}) override it`,
     ),
   ];
-}
-
-/** Status warnings for a spec that an earlier release admitted. */
-export function earlierRevisionWarnings(spec: MongoDBSpec): readonly string[] {
-  const listed = new Set<string>(spec.security.authentication.modes);
-  const extra = ['SCRAM-SHA-1', 'X509'].filter((mode) => !listed.has(mode));
-  return [
-    ...fieldWarnings(spec),
-    ...when(
-      extra.length > 0,
-      MODES,
-      `is not enforced yet: members also accept ${extra.join(' and ')}. The next spec change enforces it with a rolling restart (a single member needs spec.maintenance.interruption: Allowed); list every mechanism that clients use in that change`,
-    ),
-  ].map(({ path, message }) => `${path}: ${message}`);
 }

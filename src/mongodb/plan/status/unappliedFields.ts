@@ -6,7 +6,7 @@ import { enforcedMechanisms } from '../../../model/mongodb/mechanisms.ts';
 import { pendingOplogSize, resizeObstacle } from '../changes/rollout/oplog.ts';
 import { goalHash } from '../core/configInputs.ts';
 import { type MemberView, runsAssignedConfig } from '../core/interpret.ts';
-import { type ProblemDraft, problem, problemsOf } from '../core/problems.ts';
+import { type ProblemDraft, problem } from '../core/problems.ts';
 import { componentOf } from '../core/topology.ts';
 import type { Desired, State } from '../core/types.ts';
 
@@ -19,13 +19,10 @@ export function unappliedFields(
   const found = all
     .filter((view) => view.member.stage === 'active' && runsAssignedConfig(view))
     .flatMap((view) => warningsOf(desired, state, view).map((one) => ({ one, name: view.member.name })));
-  return [
-    ...problemsOf('SpecWarning', desired.earlierRevision?.warnings ?? []),
-    ...[...Map.groupBy(found, ({ one }) => one.message)].flatMap(([text, group]) => {
-      const message = `${text} (${group.map(({ name }) => name).join(', ')})`;
-      return group.slice(0, 1).map(({ one }) => ({ ...one, message }));
-    }),
-  ];
+  return [...Map.groupBy(found, ({ one }) => one.message)].flatMap(([text, group]) => {
+    const message = `${text} (${group.map(({ name }) => name).join(', ')})`;
+    return group.slice(0, 1).map(({ one }) => ({ ...one, message }));
+  });
 }
 
 const notEnforced = (field: string): ProblemDraft =>
@@ -59,7 +56,7 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     facts?.enforced?.clientCertificates !== true
   )
     warnings.push(notEnforced('spec.security.authentication.requireClientTLSAuthentication'));
-  const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(desired, view);
+  const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(view);
   if (obstacle !== null)
     warnings.push(
       problem('NotEnforced', `replication.oplogSizeMB: existing oplogs have not been resized; ${obstacle}`),

@@ -13,7 +13,6 @@ import { userConnectionString, withCredentials } from '../../../mongodb/effects/
 import { systemPasswordSecret, userPrefixSecret } from '../../../mongodb/effects/core/names.ts';
 import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { ownerManages, staysWithOwner } from '../../../mongodb/plan/core/activity/adoption.ts';
-import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
 import { connectionString } from '../../../mongodb/plan/core/topology.ts';
 import type { State } from '../../../mongodb/plan/core/types.ts';
 import { ownersConnectionString } from '../../../mongodb/plan/external/adoption/ownersConnection.ts';
@@ -31,8 +30,7 @@ export async function connectionOf(
   refuseWatched(object);
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec });
   const stored = await deps.store.loadState(object.metadata.uid);
-  const state =
-    stored === null ? undefined : withoutForeignMembers(migrateState(stored.value), object.status);
+  const state = stored === null ? undefined : withoutForeignMembers(stored.value as State, object.status);
   const hasOwner = state !== undefined && staysWithOwner({ state, desired });
   if (hasOwner && user !== undefined)
     throw refused(

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { type ApiRig, app, type Json, makeApi, ORDERS, orders } from '../../../../test/support/server/rig.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
-import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
+import type { State } from '../../../mongodb/plan/core/types.ts';
 import { type Caller, resolveAccess } from './access.ts';
 import { McpInstallation } from './installation.ts';
 import { MAX_SESSIONS_PER_TOKEN } from './limits.ts';
@@ -66,7 +66,7 @@ test('A16.2 grants are replaced and recorded, and disabling deletes the secrets'
 test('A16.3 rotation replaces the secret and the fingerprint, and keeps the config version', async () => {
   await apply({});
   const version = async () =>
-    migrateState((await api.store.loadState((await database()).metadata.uid))?.value).configVersion;
+    ((await api.store.loadState((await database()).metadata.uid))!.value as State).configVersion;
   const [before, access] = [await version(), await resolveAccess(api.deps, CALLER)];
   const spec = { type: 'RotateUsers', users: ['belayMcpRead'], mongodbResourceRef: { name: 'orders' } };
   await api.call('POST', '/api/v1/namespaces/default/operations', { body: { spec } });

@@ -110,17 +110,6 @@ test('a paused database whose archive fails and whose disk is filling has a seri
   expect(scraped).toContain(`belay_archive_behind{${database}} 1`);
 });
 
-test.each([
-  ['ArchiveBehind', 1],
-  ['StorageUnavailable', 1],
-  ['LastBackupFailed', 0],
-])("for an earlier release's reason %s, belay_archive_behind is %i", async (reason, value) => {
-  const conditions = [{ type: 'BackupReady', status: 'False', reason }];
-  const status = { conditions, backup: { pitr: 'Starting', archive: {}, restorable: [] } };
-  const scraped = await text(fleet(1, {}, status).metrics.scrape(null));
-  expect(scraped).toContain(`belay_archive_behind{namespace="team0",database="db"} ${value}`);
-});
-
 test('a scoped scrape has no other namespace and no host series', async () => {
   const scraped = await text(fleet(2).metrics.scrape(['team1']));
   expect(scraped).toContain('belay_backups{namespace="team1"');

@@ -8,7 +8,7 @@ import type { StoredObject } from '../../../engine/store.ts';
 import { memberKey, type TaskReply, type TaskSpec } from '../../../maintenance/availability/index.ts';
 import { readMember } from '../../../mongodb/effects/observe.ts';
 import { type MemberView, view } from '../../../mongodb/plan/core/interpret.ts';
-import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
+import type { State } from '../../../mongodb/plan/core/types.ts';
 import {
   databaseObstacle,
   failedPeer,
@@ -76,7 +76,7 @@ export class Disruptions {
       database?.metadata.deletionTimestamp === null ? await store.loadState(database.metadata.uid) : null;
     if (database === null || stored === null) return { granted: request.pods.map(({ uid }) => uid) };
     const desired = desiredFrom({ metadata: database.metadata, spec: database.spec });
-    const state = migrateState(stored.value);
+    const state = stored.value as State;
     let obstacle = databaseObstacle(desired, state, request.cause);
     if (obstacle !== null) return replyOf([], obstacle);
     const all = state.members.map((member) => view(member, readMember(agents, member), state.timing));

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type ApiRig, type Json, makeApi, ORDERS, orders } from '../../../../test/support/server/rig.ts';
 import { SECOND } from '../../../base/units.ts';
-import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
+import type { State } from '../../../mongodb/plan/core/types.ts';
 import { waitsForLocks } from './planLocks.ts';
 
 let api: ApiRig;
@@ -87,7 +87,7 @@ test('C3.1 C3.2 a plan says which more urgent task is to have a member first, th
 
 test('C3.1 C3.2 a plan says which more urgent task holds up a member by waiting for another one of its set', async () => {
   const object = (await api.deps.store.get({ kind: 'MongoDB', namespace: 'default', name: 'orders' }))!;
-  const state = migrateState((await api.deps.store.loadState(object.metadata.uid))?.value);
+  const state = (await api.deps.store.loadState(object.metadata.uid))?.value as State;
   const [first] = state.members;
   const wish = { task: 'disks', owner: 'eve', priority: -50, stale: false };
   const by = [{ kind: 'pending', item: 'orders-0', task: 'disks' }];

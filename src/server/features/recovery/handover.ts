@@ -27,11 +27,13 @@ import { keptBy } from '../../../mongodb/plan/protection/restore/state.ts';
 import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import type { OwnerMarker } from '../../../protocol/facts.ts';
 import { type MasterKey, masterKeyFrom, seal, unseal } from '../../../security/seal.ts';
+import { RECORD_SCHEMA, recordInSchema7 } from '../../../store/schema7/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 
 type SealedHandover = NonNullable<DatabaseRecord['handover']>;
 
 export interface Handover {
+  readonly schema?: number;
   readonly database: StoredObject<'MongoDB'>;
   readonly state: State;
   /** The running Operations, and the Restores that keep data. */
@@ -105,6 +107,7 @@ export async function sealHandover(
   ];
   const secrets = await secretsOf(deps, credentials, state);
   const handover: Handover = {
+    schema: RECORD_SCHEMA,
     database: { ...database, status: null },
     state: { ...state, installation },
     related,
@@ -127,5 +130,6 @@ export function openHandover(
 ): Handover | null {
   const [key] = markers.flatMap(({ proof }) => keys.flatMap((wrapped) => decrypt(proof, wrapped) ?? []));
   const packed = key === undefined ? null : decrypt(key, data);
-  return packed === null ? null : JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
+  if (packed === null) return null;
+  return recordInSchema7(JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString()));
 }

@@ -5,6 +5,7 @@ import { refused } from '../../../base/error.ts';
 import { type Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { type DatabaseRecord, parseRecord } from '../../../mongodb/plan/protection/recovery/record.ts';
 import type { SnapshotRepository } from '../../../protocol/snapshot.ts';
+import { documentInSchema7, RECORD_SCHEMA } from '../../../store/schema7/records.ts';
 
 export interface RecordPlace extends SnapshotRepository {
   readonly storages: Storages;
@@ -28,7 +29,15 @@ export const readRecordFile = async ({
 export async function openRecord({ password }: RecordPlace, file: string | undefined): Promise<StoredRecord> {
   if (file === undefined) return 'absent';
   const text = await decryptWithPassword(password.reveal(), Buffer.from(file, 'base64'));
-  return parseRecord(text ?? '') ?? 'unreadable';
+  const parsed = parseRecord(text ?? '');
+  if (parsed === null) return 'unreadable';
+  const { schema, ...record } = parsed;
+  if (schema !== undefined) return record;
+  return {
+    ...record,
+    database: documentInSchema7(record.database),
+    users: record.users.map(documentInSchema7),
+  };
 }
 
 export const readRecord = async (place: RecordPlace): Promise<StoredRecord> =>
@@ -39,7 +48,8 @@ export async function writeRecord(
   { storages, storage, password, hosts, isInUse }: RecordPlace,
   record: DatabaseRecord,
 ): Promise<string> {
-  const data = (await encryptWithPassword(password.reveal(), JSON.stringify(record))).toString('base64');
+  const text = JSON.stringify({ ...record, schema: RECORD_SCHEMA });
+  const data = (await encryptWithPassword(password.reveal(), text)).toString('base64');
   if (isInUse?.() === false) throw refused('the database no longer has backups there');
   succeeded(await storages.run({ kind: 'record', storage, data }, hosts));
   return data;

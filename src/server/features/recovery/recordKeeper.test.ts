@@ -28,6 +28,7 @@ const TURNED_OFF = bucket('main', {
 test('the record follows a password, and the audit log has each export once', async () => {
   const rig = await makeRecords();
   expect(await rig.record('main')).toMatchObject({
+    schema: 7,
     secrets: SECRETS,
     ca: expect.stringContaining('PRIVATE KEY'),
   });

@@ -14,7 +14,6 @@ import { API_VERSION } from '../../../model/schema/meta.ts';
 import { inheritedProofSecret, ownerKeySecret } from '../../../mongodb/effects/core/names.ts';
 import { pathOf } from '../../../mongodb/effects/core/objectIndex.ts';
 import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
-import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
 import { addressesIn } from '../../../mongodb/plan/protection/recovery/applications.ts';
 import { withExistingStorages } from '../../../mongodb/plan/protection/recovery/spec.ts';
 import {
@@ -87,7 +86,7 @@ async function requireHandover(
         `delete that host, and join it again as ${recorded}`,
       );
   }
-  return { ...handover, state: migrateState(state) };
+  return handover;
 }
 
 /** Call it once the MongoDBUsers exist. */

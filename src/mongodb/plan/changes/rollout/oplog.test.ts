@@ -8,7 +8,7 @@ import { detailedPreview } from '../../preview/preview.ts';
 import { unappliedFields } from '../../status/unappliedFields.ts';
 import { startStep } from '../../steps.ts';
 
-const want = desired({ mongodConfig: withMechanisms({ replication: { oplogSizeMB: 1400 } }, [], true) });
+const want = desired({ mongodConfig: withMechanisms({ replication: { oplogSizeMB: 1400 } }, []) });
 const start = running(want);
 const olderAgents = seen(start, want, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
 const enforced = { authenticationModes: true, resourceLimits: true };
@@ -40,7 +40,6 @@ test('a resize without a reply is undone when the spec is reverted', () => {
 test.each<[string, Observed, Desired, State]>([
   ['upgrade the agent to apply it', olderAgents, want, start],
   ['is not enforced on members that an older agent started', olderAgents, want, start],
-  ['the next spec change applies it', observation, { ...want, earlierRevision: { warnings: [] } }, start],
 ])('a field that cannot be applied warns and blocks nothing: %s', (warning, observed, goal, state) => {
   expect(detailedPreview(observed, goal, state, 0)).toMatchObject({ steps: [], converges: true });
   expect(

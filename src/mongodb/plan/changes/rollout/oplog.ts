@@ -19,8 +19,7 @@ export function pendingOplogSize(desired: Desired, member: MemberState): number 
 }
 
 /** Why this member's oplog is left alone, or null when it can be resized. */
-export function resizeObstacle(desired: Desired, { facts }: MemberView): string | null {
-  if (desired.earlierRevision !== undefined) return 'the next spec change applies it';
+export function resizeObstacle({ facts }: MemberView): string | null {
   return supports(facts, 'resizeOplog') ? null : 'upgrade the agent to apply it';
 }
 
@@ -34,7 +33,7 @@ export const planOplog: Planner = (input) => {
     const joined =
       stage === 'active' || ((stage === 'healthy' || stage === 'syncing') && isAdoptionAt(state, 'Moving'));
     if (sizeMB === null || !joined || pendingOf(state, name) !== null) return [];
-    if (!isHealthy(view, all) || resizeObstacle(desired, view) !== null) return [];
+    if (!isHealthy(view, all) || resizeObstacle(view) !== null) return [];
     return [
       {
         name,

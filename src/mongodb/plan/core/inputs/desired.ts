@@ -122,8 +122,6 @@ export interface Desired extends DesiredExposure {
   readonly backup?: DesiredBackup;
   /** Absent: initial sync, without a reason in plans and the status. */
   readonly initialSync?: NonNullable<MongoDBSpec['initialSync']>;
-  /** Present until the user changes a spec that an earlier release admitted (model/kinds/specRevision.ts). */
-  readonly earlierRevision?: { readonly warnings: readonly string[] };
 }
 
 export interface DesiredWindow {

@@ -12,6 +12,8 @@ const document = z.record(z.string(), z.unknown());
 const secretKey = z.string().regex(/^[a-z0-9][a-z0-9.-]*\/[\w-][\w.-]*$/);
 
 const recordSchema = z.object({
+  /** The store's schema, whose form the documents have. Only the file has it, and not before 0.8.0. */
+  schema: z.number().optional(),
   /** The name of the BackupStorage in the database's spec. */
   storage: z.string(),
   database: document,

@@ -2,8 +2,9 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { desired, seen } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
-import { migrateState } from '../../core/migrateState.ts';
-import type { Desired, Observed } from '../../core/types.ts';
+import { mapAt } from '../../../../model/schema/paths.ts';
+import { completeFirstState } from '../../../../store/schema7/firstState.ts';
+import type { Desired, Observed, State } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
 import { status } from '../../status/status.ts';
 import { advance } from '../../updateState.ts';
@@ -12,6 +13,10 @@ import { advance } from '../../updateState.ts';
 const GOLDEN: unknown = JSON.parse(
   readFileSync(new URL('../../../../../test/cases/record-before-operations.json', import.meta.url), 'utf8'),
 );
+const metadata = { namespace: 'default', name: 'orders', annotations: {} };
+const migrateState = (state: unknown): State =>
+  completeFirstState({ kind: 'MongoDB', metadata, spec: {}, status: null, state: mapAt(state) })
+    .state as unknown as State;
 const want = desired();
 const record = () => ({ ...migrateState(GOLDEN), users: [] });
 
