@@ -285,6 +285,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/state/', 'the schedule of state backups, and their files on a storage'],
     ['features/notifications/', 'alerts and their destinations'],
     ['features/incidents/', 'stored incidents, acknowledgements and silences'],
+    ['features/upgrade/', 'checking the agents before the store is migrated'],
     ['features/production/', 'the production checklist'],
     ['opsmanager/', 'the Ops Manager API and its translation'],
     ['grpc/', 'the gRPC maintenance API'],

@@ -128,7 +128,7 @@ async function findMasterKey(options: ServerOptions, storeUrl: string): Promise<
   const file = options.masterKeyFile ?? masterKeyFile(options.dataDir);
   const sources = { file, environment: process.env };
   if (existsSync(file) || options.masterKeyFile !== undefined) return loadMasterKey(sources);
-  const store = await openStore(storeUrl, { clock: systemClock });
+  const store = await openStore(storeUrl, { clock: systemClock, migrate: false });
   const known = await hasMasterKey(store).finally(() => store.close());
   return loadMasterKey({ ...sources, create: !known });
 }

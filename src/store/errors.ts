@@ -33,6 +33,15 @@ export const leaseLost = (lease: string, epoch: number, found: string): BelayErr
     'Stop reconciling this partition; the new lease holder takes over.',
   );
 
+export const storeInUse = (): BelayError =>
+  new BelayError(
+    'StoreInUse',
+    'the store cannot be migrated while a control plane of an earlier release uses it',
+    {
+      fix: 'Stop all control planes, and then start the upgraded ones. On Kubernetes, scale the StatefulSet of the server to 0 replicas, and then back.',
+    },
+  );
+
 export const gone = (since: string, kept: number): BelayError =>
   permanent(
     'Gone',

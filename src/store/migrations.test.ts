@@ -7,6 +7,7 @@ import { ManualClock } from '../../test/support/store/clock.ts';
 import { insertEarlier } from '../../test/support/store/earlier.ts';
 import { postgresMissing, startPostgres, type TestPostgres } from '../../test/support/store/postgres.ts';
 import { auditRecord } from '../../test/support/store/security-suite.ts';
+import { LEASE_TTL } from '../engine/limits.ts';
 import { copyStore } from './copy.ts';
 import { MIGRATIONS, migrate } from './migrations.ts';
 import { dialectOf, openStore } from './open.ts';
@@ -103,4 +104,15 @@ describe.skipIf(postgresMissing())('PostgreSQL', () => {
     return () => server.stop();
   }, 180_000);
   migrationTests((name) => `${server.url}?schema=${name}`);
+
+  test('the store is not migrated while a control plane holds a lease', async () => {
+    const url = `${server.url}?schema=leased`;
+    const old = await connect(url);
+    await migrate(old, MIGRATIONS.slice(0, 6));
+    const renewal = sql`extract(epoch from clock_timestamp()) * 1000 + ${2 * LEASE_TTL}`;
+    await sql`insert into leases values ('partition-0', 'old', 1, floor(${renewal}))`.execute(old.db);
+    await expect(open(url)).rejects.toMatchObject({ code: 'StoreInUse' });
+    await sql`update leases set expires_at = 0`.execute(old.db);
+    expect((await open(url)).isOutdated).toBe(false);
+  });
 });

@@ -1,6 +1,7 @@
 import { sql } from 'kysely';
+import { LEASE_TTL } from '../engine/limits.ts';
 import type { ColumnTypes, Dialect, Tx } from './dialect.ts';
-import { storeNewer } from './errors.ts';
+import { storeInUse, storeNewer } from './errors.ts';
 import { rewriteObjects } from './schema7/rewriteObjects.ts';
 
 /** One step of the schema. Steps are only ever added; a released one is never changed. */
@@ -12,15 +13,16 @@ export interface Migration {
 
 /**
  * Brings the schema up to this program's version, in one transaction under the write lock: of two processes that
- * start at once the second finds the work done. `StoreNewer` (never) when a newer program wrote the store.
+ * start at once the second finds the work done. `StoreNewer` (never) when a newer program wrote the store, and
+ * `StoreInUse` (later) while an older one runs on it.
  */
 export async function migrate(dialect: Dialect, steps: readonly Migration[] = MIGRATIONS): Promise<void> {
   const known = steps.at(-1)?.version ?? 0;
   await dialect.db.transaction().execute(async (tx) => {
-    await sql`create table if not exists belay_schema (version integer not null)`.execute(tx);
     const found = await versionOf(tx);
     if (found > known) throw storeNewer(found, known);
     if (found === known) return;
+    if (found > 0 && dialect.server) await refuseIfLeased(tx, await dialect.server.now());
     for (const step of steps.filter((candidate) => candidate.version > found))
       await step.up(tx, dialect.types);
     await sql`delete from belay_schema`.execute(tx);
@@ -28,8 +30,27 @@ export async function migrate(dialect: Dialect, steps: readonly Migration[] = MI
   });
 }
 
+/** Whether an earlier release wrote the store. */
+export async function isOutdated({ db }: Dialect): Promise<boolean> {
+  const found = await db.transaction().execute(versionOf);
+  return found > 0 && found < MIGRATIONS.length;
+}
+
+/** A control plane of the earlier release would misread the migrated objects, and write objects in their old form. */
+async function refuseIfLeased(tx: Tx, now: number): Promise<void> {
+  const held = await tx
+    .selectFrom('leases')
+    .select('holder')
+    .where('expires_at', '>', now)
+    // A later expiry is from before the clock was set back.
+    .where('expires_at', '<=', now + 2 * LEASE_TTL)
+    .executeTakeFirst();
+  if (held !== undefined) throw storeInUse();
+}
+
 /** 0 for a database that has no schema of ours yet. */
 async function versionOf(tx: Tx): Promise<number> {
+  await sql`create table if not exists belay_schema (version integer not null)`.execute(tx);
   const { rows } = await sql<{ version: number }>`select version from belay_schema`.execute(tx);
   return rows[0]?.version ?? 0;
 }

@@ -1,14 +1,15 @@
 import type { Clock } from '../base/clock.ts';
-import type { Store } from '../engine/store.ts';
 import type { Dialect } from './dialect.ts';
 import { invalidStoreUrl } from './errors.ts';
 import { STORE_LIMITS, type StoreLimits } from './limits.ts';
-import type { MetricStore } from './sql-metrics.ts';
+import type { SqlStore } from './sql-store.ts';
 
 export interface StoreOptions {
   readonly clock: Clock;
   /** Other limits than the usual ones, for tests. */
   readonly limits?: Partial<StoreLimits>;
+  /** False leaves the store of an earlier release as it is. Only its objects and secrets can then be read. */
+  readonly migrate?: boolean;
 }
 
 /**
@@ -16,10 +17,10 @@ export interface StoreOptions {
  * or `postgres://user:password@host:port/database[?schema=belay]`.
  * `InvalidStoreUrl`, `StoreNewer`, `StoreDamaged` (never), `StoreLocked`, `StoreFull`, `StoreUnavailable` (later).
  */
-export async function openStore(url: string, options: StoreOptions): Promise<Store & MetricStore> {
+export async function openStore(url: string, options: StoreOptions): Promise<SqlStore> {
   const { openSqlStore } = await import('./sql-store.ts');
   const limits = { ...STORE_LIMITS, ...options.limits };
-  return await openSqlStore(await dialectOf(url, options.clock), options.clock, limits);
+  return await openSqlStore(await dialectOf(url, options.clock), options.clock, limits, options.migrate);
 }
 
 export async function dialectOf(url: string, clock: Clock): Promise<Dialect> {

@@ -5,7 +5,7 @@ import { readAudit, writeAudit } from './audit.ts';
 import { StoreClock } from './clock.ts';
 import type { Db, Dialect } from './dialect.ts';
 import type { StoreLimits } from './limits.ts';
-import { migrate } from './migrations.ts';
+import { isOutdated, migrate } from './migrations.ts';
 import * as engine from './sql-engine.ts';
 import { readIncidents } from './sql-incidents.ts';
 import * as leases from './sql-leases.ts';
@@ -16,17 +16,28 @@ import { Transactions } from './transactions.ts';
 import { type ReadChanges, watchChanges } from './watch.ts';
 import type { Write } from './write.ts';
 
-export type SqlStore = Store & metrics.MetricStore;
+export type SqlStore = Store &
+  metrics.MetricStore & {
+    /** An earlier release wrote the store, and it was opened without a migration. */
+    readonly isOutdated: boolean;
+  };
 
 /** The store of both databases. Migrates and starts listening; on failure the database is closed again. */
-export async function openSqlStore(dialect: Dialect, clock: Clock, limits: StoreLimits): Promise<SqlStore> {
+export async function openSqlStore(
+  dialect: Dialect,
+  clock: Clock,
+  limits: StoreLimits,
+  mayMigrate = true,
+): Promise<SqlStore> {
   const { server } = dialect;
   const run = new Transactions(dialect, clock, limits);
   const timeOf = ({ now }: NonNullable<typeof server>): Promise<number> =>
     clock instanceof StoreClock ? clock.align(now) : now();
   let stopListening: () => Promise<void>;
+  let outdated: boolean;
   try {
-    await migrate(dialect);
+    outdated = !mayMigrate && (await isOutdated(dialect));
+    if (!outdated) await migrate(dialect);
     if (server) await timeOf(server);
     stopListening = await dialect.listen(() => run.feed.wake());
   } catch (failure) {
@@ -57,6 +68,7 @@ export async function openSqlStore(dialect: Dialect, clock: Clock, limits: Store
   };
 
   return {
+    isOutdated: outdated,
     get: (key: ObjectKey) => run.read((db) => objects.readObject(db, key)),
     list: (query: ListQuery) => run.read((db) => objects.listObjects(db, query, limits.listChunk)),
     create: (object: NewObject) => run.change((write) => objects.createObject(write, object, randomUUID())),

@@ -42,6 +42,27 @@ export async function listenForAgents(
   },
 ): Promise<AgentListener> {
   const { ca, tokens, agents } = parts;
+  const { server, port, close } = await openAgentPort(options, parts);
+  const { host } = options.agentListen;
+  const urls = options.agentUrls?.length
+    ? options.agentUrls
+    : [`https://${hostPort(isWildcard(host) ? hostname() : host, port)}`];
+  const join = createJoinHandler({
+    redeem: (token, name) => tokens.useJoinToken(token, name),
+    sign: async (name, csrPem) => ({ certificatePem: await enrollHost(parts, name, csrPem) }),
+    caPem: () => ca.caPem,
+    urls: () => urls,
+  });
+  server.on('request', (request, response) => void answer(request, response, ca.caPem, join));
+  agents.attachTo(server);
+  return { urls, close };
+}
+
+/** A server that asks for client certificates, and has no handlers yet. */
+export async function openAgentPort(
+  options: ListenOptions,
+  parts: { readonly ca: ReplaceableAuthority; readonly clock: Clock; readonly log: Log },
+): Promise<{ readonly server: Server; readonly port: number; close(): Promise<void> }> {
   const { host, port } = options.agentListen;
   const own = await listenerCertificate(parts, {
     commonName: 'belay',
@@ -51,30 +72,20 @@ export async function listenForAgents(
   const server = createServer({
     key: own.pem,
     cert: own.pem,
-    ca: ca.caPem,
+    ca: parts.ca.caPem,
     requestCert: true,
     rejectUnauthorized: false,
   });
-  let urls = options.agentUrls ?? [];
-  const join = createJoinHandler({
-    redeem: (token, name) => tokens.useJoinToken(token, name),
-    sign: async (name, csrPem) => ({ certificatePem: await enrollHost(parts, name, csrPem) }),
-    caPem: () => ca.caPem,
-    urls: () => urls,
-  });
-  server.on('request', (request, response) => void answer(request, response, ca.caPem, join));
   await new Promise<void>((resolve, reject) =>
     server.once('error', reject).listen(port, host, resolve),
   ).catch((failure) => {
     const fix = 'Free the port, or set --agent-listen HOST:PORT.';
     throw listenError(`cannot listen for agents on ${host}:${port}`, fix, failure);
   });
-  const bound = (server.address() as AddressInfo).port;
-  if (urls.length === 0) urls = [`https://${hostPort(isWildcard(host) ? hostname() : host, bound)}`];
-  agents.attachTo(server);
   const stop = own.keep(server);
   return {
-    urls,
+    server,
+    port: (server.address() as AddressInfo).port,
     close: () => {
       stop();
       return closeServer(server);

@@ -38,16 +38,27 @@ interface Deps {
 /** The keys that identify a host, oldest first. */
 export const agentKeysOf = (host: StoredObject<'Host'>): readonly AgentKey[] => host.status?.agentKeys ?? [];
 
-/** Returns the name of the host that a certificate identifies, or null. The caller has verified its chain. */
-export async function authenticateHost(store: Store, certificate: X509Certificate): Promise<string | null> {
+/** The Host that a certificate identifies, or null. The caller has verified its chain. */
+async function hostOf(store: Store, certificate: X509Certificate): Promise<StoredObject<'Host'> | null> {
   const unit = subjectField(certificate, 'OU');
   if (unit !== AGENT_UNIT && unit !== LEGACY_UNIT) return null;
-  const name = subjectField(certificate, 'CN');
   const key = keyOf(certificate);
-  const host = await store.get(hostKey(name));
+  const host = await store.get(hostKey(subjectField(certificate, 'CN')));
+  return host !== null && (hasKey(host, key) || (unit === LEGACY_UNIT && isNewestKey(host, key)))
+    ? host
+    : null;
+}
+
+/** Like `authenticateHost`, but writes nothing. */
+export const recognizeHost = async (store: Store, certificate: X509Certificate): Promise<string | null> =>
+  (await hostOf(store, certificate))?.metadata.name ?? null;
+
+/** Returns the name of the host that a verified certificate identifies, or null. Records a key that 0.1.0 certified. */
+export async function authenticateHost(store: Store, certificate: X509Certificate): Promise<string | null> {
+  const host = await hostOf(store, certificate);
   if (host === null) return null;
+  const [{ name }, key] = [host.metadata, keyOf(certificate)];
   if (hasKey(host, key)) return name;
-  if (unit !== LEGACY_UNIT) return null;
   const adopted = await updateKeys(store, name, (latest) => {
     if (hasKey(latest, key)) return agentKeysOf(latest);
     return isNewestKey(latest, key) ? [key] : null;

@@ -1,7 +1,9 @@
 /** Offline rotation of the master key. */
+
 import { existsSync, readFileSync, renameSync } from 'node:fs';
 import path from 'node:path';
 import type { Clock } from '../../base/clock.ts';
+import { usage } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { atomicWriteFile } from '../../security/files.ts';
 import { createKeyFile, readKeyFile } from '../../security/master-key.ts';
@@ -44,9 +46,15 @@ export async function rotateMasterKeyOf(options: {
   const oldKey = await readKeyFile(keyFile);
   if (!existsSync(next)) await createKeyFile(next);
   const newKey = await readKeyFile(next);
-  const store = await openStore(options.storeUrl ?? storeUrlOf(options.dataDir), { clock: options.clock });
+  const store = await openStore(options.storeUrl ?? storeUrlOf(options.dataDir), {
+    clock: options.clock,
+    migrate: false,
+  });
   let folder: ClaimedFolder | null = null;
   try {
+    // Only a control plane can check the agents before a migration.
+    if (store.isOutdated)
+      throw usage('an earlier release wrote this store', 'start and stop the upgraded control plane first');
     folder = await claimFolder(options.dataDir, store, silent);
     const rows = await rotateMasterKey(store, oldKey, newKey);
     setAside(oldKeyFile);

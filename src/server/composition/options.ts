@@ -1,19 +1,15 @@
 /** What each part of a control plane is opened with. */
 
 import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
 import type { NodeLimit } from '../../maintenance/availability/index.ts';
 import type { Platforms } from '../../platforms/platform.ts';
-import type { MasterKey } from '../../security/seal.ts';
-import type { ListenOptions } from '../auth/agentListener.ts';
+import type { GateOptions } from '../features/upgrade/gate.ts';
 import type { ZeropsOptions } from '../zerops.ts';
 
-export interface ControlPlaneOptions extends ListenOptions {
+export interface ControlPlaneOptions extends GateOptions {
   readonly storeUrl: string;
   /** Data directory, locked by this process. */
   readonly dataDir: string;
-  readonly masterKey: MasterKey;
-  readonly log: Log;
   readonly clock?: Clock;
   /** For links in notifications. It may be unknown until the API listens. */
   readonly consoleUrl?: () => string | undefined;

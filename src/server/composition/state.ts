@@ -13,9 +13,10 @@ import { openStore } from '../../store/open.ts';
 import type { MetricStore } from '../../store/sql-metrics.ts';
 import { type AuditLog, openAuditLog } from '../auth/auditLog.ts';
 import { systemClock } from '../core/clock.ts';
-import { claimFolder } from '../core/instance.ts';
+import { claimFolder, refuseIfInUse } from '../core/instance.ts';
 import { steadyClock } from '../core/steadyClock.ts';
 import { markStoragesForReview } from '../features/recovery/approvals.ts';
+import { checkAgents } from '../features/upgrade/gate.ts';
 import type { ControlPlaneOptions, Shutdown } from './options.ts';
 
 export interface StoredState {
@@ -36,7 +37,7 @@ export interface StoredState {
 export async function openState(options: ControlPlaneOptions, { resources }: Shutdown): Promise<StoredState> {
   const { log } = options;
   const clock = new StoreClock(options.clock ?? steadyClock(systemClock, log));
-  const store = await openStore(options.storeUrl, { clock });
+  const store = await openUpgradedStore(options, clock);
   resources.defer(() => store.close());
   if (Math.abs(clock.skew) > LEASE_TTL)
     log.warn("the local clock differs from PostgreSQL's, which Belay follows", { skewMillis: clock.skew });
@@ -49,6 +50,22 @@ export async function openState(options: ControlPlaneOptions, { resources }: Shu
   await markStoragesForReview({ store, secrets });
   const audit = openAuditLog({ store, clock, log });
   return { store, secrets, ca, tokens, audit, installation, holder: folder.holder, clock, log };
+}
+
+/** Migrates the store of an earlier release only after checking that this release can take over from it. */
+async function openUpgradedStore(
+  options: ControlPlaneOptions,
+  clock: StoreClock,
+): Promise<Store & MetricStore> {
+  const found = await openStore(options.storeUrl, { clock, migrate: false });
+  if (!found.isOutdated) return found;
+  try {
+    refuseIfInUse(options.dataDir);
+    await checkAgents(found, clock, options);
+  } finally {
+    await found.close();
+  }
+  return openStore(options.storeUrl, { clock });
 }
 
 /** Notifies listeners of changes, so that a new password is applied promptly. */

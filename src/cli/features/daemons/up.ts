@@ -66,6 +66,8 @@ interface LocalOptions extends Pick<ControlPlaneFlags, 'listen' | 'agentListen' 
   readonly onWarning?: Log['warn'] | undefined;
 }
 
+const LOCAL_HOST = 'local';
+
 const logFileIn = (dataDir: string): string => path.join(dataDir, 'belay.log');
 
 /** Starts both. The agent joins with a single-use token, like any other. */
@@ -88,6 +90,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     // The API carries passwords and tokens, so only loopback may be unencrypted.
     tls: !isLoopback(listen.host),
     ...options.server,
+    ownHost: LOCAL_HOST,
     version: ownVersion(),
     log,
   });
@@ -96,10 +99,10 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     // If the control plane's directory was lost, the agent joins the new installation with its members.
     const membership = loadMembership(layoutOf(agentDir).identity);
     const joined = membership !== null && trustsCa(membership.identity, server.caFingerprint);
-    const join = joined ? null : await server.createJoinToken('local', 600_000);
+    const join = joined ? null : await server.createJoinToken(LOCAL_HOST, 600_000);
     const agent = await runAgent({
       dataDir: agentDir,
-      name: 'local',
+      name: LOCAL_HOST,
       ...options.agent,
       urls: server.agentUrls,
       ...(join === null ? {} : { joinToken: new Secret(join.token), caFingerprint: join.caFingerprint }),

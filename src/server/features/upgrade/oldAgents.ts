@@ -1,0 +1,33 @@
+/** The refusal of an upgrade that would leave agents behind. */
+import { type BelayError, permanent } from '../../../base/error.ts';
+import { formatCount } from '../../../base/units.ts';
+import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
+import { isAgentTooOld, OLDEST_AGENT } from '../../../protocol/agentVersion.ts';
+
+/** Kubernetes shows only the last 2 KiB of a failed container's output. */
+const LISTED = 12;
+
+const REMEDIES = {
+  hosts: `on each host, install this release and run belay setup agent; this restarts no member`,
+  kubernetes: `for pods, run helm rollback, upgrade the chart of ${OLDEST_AGENT} with --set database.image=THE_${OLDEST_AGENT}_IMAGE, wait until every MongoDB is Running, and upgrade again with --set database.image= (docs/tasks/kubernetes.md#upgrade)`,
+  zerops: `for Zerops, run Belay ${OLDEST_AGENT}, and recreate each member's runtime under a maintenance lock (docs/tasks/zerops.md#upgrade-the-agents)`,
+};
+
+const platformOf = (host: string): string =>
+  isDedicatedHost(host) ? (host.split('.').at(-1) ?? '') : 'hosts';
+
+/** `versions` has the version of each host's agent. Null if none is too old. */
+export function oldAgentsError(versions: ReadonlyMap<string, string>): BelayError | null {
+  const old = [...versions].filter(([, version]) => isAgentTooOld(version)).toSorted();
+  if (old.length === 0) return null;
+  const listed = old.slice(0, LISTED).map(([host, version]) => `${host} (${version})`);
+  if (old.length > LISTED) listed.push(`and ${old.length - LISTED} more`);
+  const platforms = new Set(old.map(([host]) => platformOf(host)));
+  return permanent(
+    'AgentsTooOld',
+    `the upgrade has stopped, because it would leave ${formatCount(old.length, 'agent')} older than ${OLDEST_AGENT} without a control plane: ${listed.join(', ')}. The store is unchanged, so the previous release still opens it`,
+    Object.entries(REMEDIES)
+      .flatMap(([platform, remedy]) => (platforms.has(platform) ? remedy : []))
+      .join('; '),
+  );
+}
