@@ -29,6 +29,8 @@ import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
 import { RETRY_PATCH, REVERT_PATCH, SKIP_PATCH } from './patches/operations.ts';
 import { ACCEPT_DATA_LOSS } from './protection/backup/catalog/missingData.ts';
 import { SET_OMITTED_TTLS } from './protection/collectionRestore/omittedTtls.ts';
+import { cannotCompare, SKIP_COMPARISON } from './protection/recovery/keptVolumes.ts';
+import { ACCEPT_EMPTY_START, awaitsSearch } from './protection/recovery/ownData.ts';
 import { ACCEPT_INTERRUPTED } from './protection/restore/interrupted.ts';
 import { RESUME_EXPIRY } from './protection/restore/ttlExpiry.ts';
 import { frozenTargets, KILL } from './repair/operations/kill.ts';
@@ -78,6 +80,8 @@ const RULES: OperationRules = {
     if (type === 'Replace' && capabilitiesOf(input.desired).externalRuntimes) return REPLACE_VOLUME;
     if (type === 'AcceptDataLoss' && input.state.restore?.interrupted) return ACCEPT_INTERRUPTED;
     if (type === 'AcceptDataLoss' && membersAwaitingConsent(input).length > 0) return ACCEPT_VOLUME_LOSS;
+    if (type === 'AcceptDataLoss' && awaitsSearch(input)) return ACCEPT_EMPTY_START;
+    if (type === 'AcceptDataLoss' && cannotCompare(input)) return SKIP_COMPARISON;
     if (type === 'ResumeExpiry' && request.spec.restore !== undefined) return SET_OMITTED_TTLS;
     return frozenTargets(input, request) === null ? BY_TYPE[type] : KILL;
   },

@@ -14,7 +14,7 @@ import { idOf, isDeleting } from '../plan/objects.ts';
 import type { AutomationConfig } from '../plan/shapes.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { publishStorage } from './backups.ts';
-import { outrunsBackup } from './references.ts';
+import { outrunsBackup, searchesStorage } from './references.ts';
 import type { Scope } from './scope.ts';
 
 /** Replaces the field by the Backup and time that it selects. It chooses each time that the resource is created without claims, and after an edit until it has served. */
@@ -27,7 +27,7 @@ export async function resolveDataSource(
 ): Promise<Database> {
   scope.status['dataSource'] = undefined;
   const isNew = hostnamesOf(config).length === 0;
-  if (isNew && recoversOwnData(database.spec)) awaitEarlierPods(scope);
+  if (isNew && searchesStorage(database)) awaitEarlierPods(scope);
   if (outrunsBackup(database, backup))
     return { ...database, spec: { ...database.spec, dataSource: config.belay?.spec?.dataSource } };
   if (!hasStorageSource(database.spec)) return database;

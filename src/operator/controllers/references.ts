@@ -1,7 +1,7 @@
 /** Resolves the certificates, roles and backup storages that a MongoDB refers to. */
 
 import { dataSourceProblems, recoversOwnData } from '../../model/kinds/dataSource.ts';
-import type { Loose } from '../../model/schema/paths.ts';
+import { type Loose, valueAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { hostnamesOf } from '../plan/automationConfig.ts';
@@ -88,6 +88,11 @@ export function readRoles(scope: Scope, { spec, model }: Database): readonly Loo
 export const outrunsBackup = ({ spec }: Database, backup: unknown): boolean =>
   recoversOwnData(spec) && dataSourceProblems({ ...spec, backup }).length > 0;
 
+/** If it has no data, the database looks for its own on the storage of its backups. */
+export const searchesStorage = ({ spec, model }: Database): boolean =>
+  recoversOwnData(spec) ||
+  (model.backup?.enabled === true && (spec.dataSource ?? valueAt(spec, ['adoption'])) === undefined);
+
 function dataSourceUnavailable({ name }: Database, error: unknown): unknown {
   const reason = 'DataSourceUnavailable';
   const message = `${name} does not start until it can search its storage for earlier data: ${messageOf(error)}`;
@@ -112,7 +117,7 @@ export async function resolveBackup(
     return model.backup;
   } catch (error) {
     const previous = config.belay?.spec?.backup;
-    if (hostnamesOf(config).length === 0 && outrunsBackup(database, previous))
+    if (hostnamesOf(config).length === 0 && searchesStorage(database))
       throw dataSourceUnavailable(database, error);
     scope.warnings.push(`spec.backup: is not applied: ${messageOf(error)}`);
     return previous;

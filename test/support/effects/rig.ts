@@ -42,6 +42,9 @@ export interface Running {
   close(): Promise<void>;
 }
 
+/** The pretended hosts have no files, so no storage has earlier data. */
+const findOwnData = async (): Promise<null> => null;
+
 export function makeRig(hosts: readonly string[] = ['db1', 'db2', 'db3']): Rig {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
@@ -61,7 +64,7 @@ export function makeRig(hosts: readonly string[] = ['db1', 'db2', 'db3']): Rig {
       clock,
       log,
     };
-    const provider = addProvider({ ...common, releases, installation: 'test' });
+    const provider = addProvider({ ...common, releases, installation: 'test', findOwnData });
     await engine.open();
     const close = async (): Promise<void> => {
       provider.close();

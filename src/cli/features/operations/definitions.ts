@@ -112,7 +112,7 @@ function databaseCommands(program: CliCommand): void {
     program,
     'AcceptDataLoss',
     'accept-data-loss <name>',
-    'continue with the current data, despite DataMissing, UnreplicatedWrites or a restore with an unknown outcome',
+    'start a new database without its earlier data, or continue despite DataMissing, UnreplicatedWrites or a restore with an unknown outcome',
   );
   operation(
     program,

@@ -19,7 +19,7 @@ import { namedSource } from '../../../model/kinds/dataSource.ts';
 import { parallelShardsOf } from '../../../model/kinds/parallelShards.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { memberX509Obstacle } from '../../../model/kinds/security.ts';
-import { FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
+import { AFTER_START, FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
 import { timingFrom } from '../../../model/kinds/timing.ts';
 import { withClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
 import {
@@ -66,8 +66,8 @@ export function desiredFrom(source: DesiredSource): Desired {
     ...(spec.type === 'ReplicaSet' && spec.adoption && { adoption: spec.adoption }),
     ...(spec.migration && { migration: spec.migration }),
     generation: metadata.generation,
-    ...dataSourceOf(spec),
-    ...(metadata.annotations?.[FIND_EARLIER_DATA_ANNOTATION] === 'true' && { findsEarlierData: true }),
+    ...dataSourceOf(source),
+    ...(findsEarlierData(source) && { findsEarlierData: true }),
     type: spec.type,
     platform: spec.platform,
     ...desiredPods(source),
@@ -248,9 +248,21 @@ function cpus(text: string | undefined): number | null {
   return parsed.ok ? parsed.value / 1000 : null;
 }
 
-function dataSourceOf(spec: Parameters<typeof namedSource>[0]): Pick<Desired, 'clone' | 'ownData'> {
+const findsEarlierData = ({ metadata, spec }: DesiredSource): boolean =>
+  metadata.annotations?.[FIND_EARLIER_DATA_ANNOTATION] !== undefined ||
+  (spec.backup?.enabled === true && spec.dataSource === undefined);
+
+function dataSourceOf({ metadata, spec }: DesiredSource): Pick<Desired, 'clone' | 'ownData'> {
   const clone = namedSource(spec);
   if (clone !== undefined) return { clone };
   const { storage, pauseExpiry, fallback } = spec.dataSource ?? {};
-  return storage === undefined ? {} : { ownData: { storage, pauseExpiry, fallback } };
+  if (storage !== undefined) return { ownData: { storage, pauseExpiry, fallback } };
+  const isAdopted = spec.type === 'ReplicaSet' && spec.adoption !== undefined;
+  // Where each member brings its own agent, no agent can read the storage before the members exist.
+  const searchesLater =
+    capabilitiesOf(spec).dedicatedRuntimes ||
+    metadata.annotations?.[FIND_EARLIER_DATA_ANNOTATION] === AFTER_START;
+  return spec.backup?.enabled && !isAdopted && !searchesLater
+    ? { ownData: { storage: spec.backup.storage, needsChoice: true } }
+    : {};
 }

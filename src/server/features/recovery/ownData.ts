@@ -1,4 +1,4 @@
-/** Finds the data of a new database whose `spec.dataSource` is optional. */
+/** Finds the earlier data of a new database on its storages. */
 
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, permanent } from '../../../base/error.ts';
@@ -6,10 +6,16 @@ import { formatList } from '../../../base/units.ts';
 import type { FindOwnData } from '../../../mongodb/effects/core/work.ts';
 import { ChoiceNeeded } from '../../../mongodb/effects/protection/restore/ownData.ts';
 import { awaitsClone } from '../../../mongodb/plan/core/activity/restore.ts';
+import { wasCompleted } from '../../../mongodb/plan/protection/backup/catalog/backups.ts';
+import {
+  describeChoice,
+  isDirectoryOf,
+} from '../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
 import { byReach, latestTargetOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { copiesOf } from '../../../mongodb/plan/protection/backup/destinations.ts';
 import { restoreProblems } from '../../../mongodb/plan/protection/restore/checks.ts';
 import { sourceOf } from '../../../mongodb/plan/protection/restore/source.ts';
+import { supports } from '../../../protocol/features.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { authorizeRecord, inherit } from './inheritance.ts';
 import { signsOfMembers } from './original.ts';
@@ -49,8 +55,25 @@ async function findLatest(deps: Deps, search: Search, mainStorage: string): Prom
           ? error
           : permanent(code, `it has no backups, and its copy ${copy} cannot be searched: ${message}`);
     }
-  if (latest === null && failure !== undefined) throw failure;
-  return latest;
+  if (latest !== null) return latest;
+  if (failure !== undefined) throw failure;
+  refuseIncompleteListing(deps, search, [mainStorage, ...copiesOf(search)]);
+  return null;
+}
+
+/** A storage that lists nothing is not believed while Belay knows of backups on it. */
+function refuseIncompleteListing({ informer }: Deps, { desired }: Search, storages: readonly string[]): void {
+  const { namespace, name } = desired;
+  const known = informer
+    .all('Backup')
+    .filter(({ metadata }) => metadata.namespace === namespace && metadata.deletionTimestamp === null)
+    .filter(({ status }) => wasCompleted(status ?? {}) && storages.includes(status?.storage ?? ''))
+    .find(({ status }) => isDirectoryOf(namespace, name, status?.prefix ?? ''));
+  if (known !== undefined)
+    throw permanent(
+      'StorageUnavailable',
+      `it lists no backups, although backup ${known.metadata.name} was stored at ${known.status?.destination}`,
+    );
 }
 
 /** The Backup may be on a copy. */
@@ -82,14 +105,23 @@ async function refuseRunningMembers(
   );
 }
 
+/** The simulator's agents read no storage, and write none. */
+function isSimulated({ agents }: Deps): boolean {
+  const hosts = agents.hosts().filter(({ connected }) => connected);
+  return hosts.length > 0 && hosts.every(({ facts }) => !supports(facts, 'backups'));
+}
+
 export const ownDataFinder =
   (deps: Deps): FindOwnData =>
   async (search, storageName, chosen) => {
-    const { namespace, name, kubernetes } = search.desired;
+    const { namespace, name, kubernetes, ownData } = search.desired;
+    if (ownData?.needsChoice && isSimulated(deps)) return null;
     const source = await (chosen === undefined
       ? findLatest(deps, search, storageName)
       : findChosen(deps, search, chosen));
     if (source === null) return null;
+    if (chosen === undefined && ownData?.needsChoice)
+      throw new ChoiceNeeded({ cause: describeChoice(source.backup), choices: [source.backup] });
     // After a failed restore, the members exist, and have their certificates.
     const isFirst = !awaitsClone(search.state);
     if (isFirst && kubernetes === undefined) await refuseRunningMembers(deps, search, source);

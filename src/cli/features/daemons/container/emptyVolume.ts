@@ -7,7 +7,7 @@ import { listAll } from '../../../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../../../engine/store.ts';
 import { type DataSource, DEFAULT_PORT, type SourceDocument } from '../../../../model/index.ts';
 import { recoversOwnData } from '../../../../model/kinds/dataSource.ts';
-import { FIND_EARLIER_DATA_ANNOTATION } from '../../../../model/kinds/storageSource.ts';
+import { AFTER_START, FIND_EARLIER_DATA_ANNOTATION } from '../../../../model/kinds/storageSource.ts';
 import { mapAt, textAt, valueAt } from '../../../../model/schema/paths.ts';
 import type { RecoveryRefusal } from '../../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
 import { describeChoice } from '../../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
@@ -88,7 +88,7 @@ export async function withEarlierData(
   const dataSource = stored === null ? await recover(start, startFrom) : stored.spec.dataSource;
   const annotations = {
     ...mapAt(database.value, 'metadata', 'annotations'),
-    [FIND_EARLIER_DATA_ANNOTATION]: 'true',
+    [FIND_EARLIER_DATA_ANNOTATION]: startFrom === EMPTY ? AFTER_START : 'true',
   };
   const { migration: _, ...withoutMigration } = mapAt(database.value, 'spec');
   const value = {

@@ -104,13 +104,15 @@ export interface Desired extends DesiredExposure {
   readonly paused: boolean;
   /** Present if `spec.dataSource` names a Backup. */
   readonly clone?: DataSource;
-  /** Present if `spec.dataSource` names the storage from which a database without data recovers. */
+  /** The storage on which a database without data looks for its own, before any member is created. */
   readonly ownData?: {
     readonly storage: string;
+    /** No `spec.dataSource` asks for a recovery, so a user must choose one. */
+    readonly needsChoice?: true;
     readonly pauseExpiry?: boolean | undefined;
     readonly fallback?: boolean | undefined;
   };
-  /** The database runs in a container, whose volume may have replaced a lost one. */
+  /** Once it runs, a new database looks for earlier backups under its name. */
   readonly findsEarlierData?: true;
   readonly deleting: null | {
     readonly keepVolumes: boolean;

@@ -1,15 +1,16 @@
 /**
- * With `spec.dataSource.optional`, a new MongoDB that finds volumes compares them with the storage before any member starts.
+ * A new MongoDB with a recovery window that finds volumes compares them with the storage before any member starts.
  * Writes to an outdated volume could never be joined with the archived ones.
  */
 
-import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
+import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { LaterWrites } from '../../../../protocol/comparison.ts';
 import { restoreStopsBackups } from '../../core/activity/restore.ts';
 import { majority } from '../../core/availability/check.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import type { State } from '../../core/inputs/state.ts';
 import type { MemberView } from '../../core/interpret.ts';
+import { type OperationRule, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
 import {
   act,
   backingOff,
@@ -22,18 +23,26 @@ import {
 } from '../../core/planner.ts';
 import { BACKGROUND_STEP, memberTarget, type StepTable } from '../../core/stepDefinition.ts';
 import { isRouter, wantedMember } from '../../core/topology.ts';
+import type { RetryState } from '../../core/types.ts';
 import { hasLostVolume } from '../../lifecycle/pods/members.ts';
-import { missingDataProblems } from '../backup/catalog/missingData.ts';
+import { ACCEPT_DATA_LOSS, missingDataProblems } from '../backup/catalog/missingData.ts';
 import { outdatedDataIn } from '../backup/catalog/outdatedData.ts';
 import { isContinuous } from '../backup/state.ts';
 import type { OutdatedData } from '../backup/types.ts';
 
 type Results = NonNullable<State['volumeComparison']>;
 
-const SKIP = editSpec(
-  'to start on the volumes without the comparison, remove spec.dataSource',
-  'spec.dataSource',
-);
+const SKIP: Remedy = {
+  action: 'AcceptDataLoss',
+  description: 'start on the volumes without the comparison',
+};
+
+/** The results with which no member is compared again. */
+const settled = ({ members }: State): Results => Object.fromEntries(members.map(({ name }) => [name, {}]));
+
+/** A single failure may be that of a pod that is still starting. */
+const comparisonFailure = ({ retries }: State): RetryState | undefined =>
+  retries.find(({ action, failures }) => action === 'compareVolume' && failures > 1);
 
 /** Only a voter is known to have the majority-committed writes. */
 const votersWithVolumes = ({ state, desired, observed, all }: PlannerInput): readonly MemberView[] =>
@@ -87,10 +96,9 @@ export const trackKeptVolumes: StateUpdate = (input) => {
   const outdated = comparisonResult(input);
   if (!outdated) return input.state;
   // `earlierData` holds the members from here on. A restore would wait for the end of the resumption.
-  const settled = Object.fromEntries(state.members.map(({ name }) => [name, {}]));
   return {
     ...state,
-    volumeComparison: settled,
+    volumeComparison: settled(input.state),
     earlierData: state.earlierData?.outdated ? state.earlierData : { outdated },
   };
 };
@@ -113,7 +121,7 @@ export const planKeptVolumes: Planner = (input) => {
   const steps = due
     .filter((_, index) => waits[index] === null)
     .map((member) => ({ kind: 'compareVolume', member }) as const);
-  const failure = state.retries.find(({ action, failures }) => action === 'compareVolume' && failures > 1);
+  const failure = comparisonFailure(state);
   return verdict(
     [
       failure
@@ -131,6 +139,19 @@ export const planKeptVolumes: Planner = (input) => {
     ],
     true,
   );
+};
+
+export const cannotCompare = (input: PlannerInput): boolean =>
+  isHeld(input) && comparisonResult(input) === undefined && comparisonFailure(input.state) !== undefined;
+
+/** AcceptDataLoss, while the comparison fails. Each primary compares itself with the storage later. */
+export const SKIP_COMPARISON: OperationRule = {
+  ...STARTS_AT_ONCE,
+  begin: ({ state }) => ({
+    work: { kind: 'AcceptDataLoss' },
+    state: { ...state, volumeComparison: settled(state) },
+  }),
+  progress: ACCEPT_DATA_LOSS.progress,
 };
 
 export const KEPT_VOLUME_STEPS: StepTable<StepOf<'compareVolume'>> = {

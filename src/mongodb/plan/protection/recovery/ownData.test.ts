@@ -82,7 +82,7 @@ test('a failed restore of the source is repeated once after each change of its s
   expect(['wrong', 'corrected', 'corrected'].map(attemptsWith)).toEqual([[], [2], []]);
 });
 
-test('each history is offered as a restore, and none of the remedies starts empty', () => {
+test('each history is offered as a restore, before an empty start', () => {
   const point = (backup: string) => ({
     directory: `default/${backup}`,
     backup,
@@ -100,6 +100,7 @@ test('each history is offered as a restore, and none of the remedies starts empt
         advice: [
           { action: 'RestoreBackup', backup: 'a' },
           { action: 'RestoreBackup', backup: 'b' },
+          { action: 'AcceptDataLoss' },
         ],
       },
     ],

@@ -1,4 +1,7 @@
-/** With `spec.dataSource.optional`, a database without data looks for its own on the storage before any member is created. */
+/**
+ * A database with backups and without data looks for its own on the storage before any member is created. With
+ * `spec.dataSource.optional` it recovers what it finds, and otherwise it waits for a user's choice.
+ */
 
 import { waitingPeriod } from '../../../../base/periods.ts';
 import { definedFields } from '../../../../base/records.ts';
@@ -6,6 +9,7 @@ import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { Block, Decision, StepOf } from '../../core/decisions.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
 import {
   act,
   backingOff,
@@ -19,7 +23,9 @@ import {
 import { retryOf } from '../../core/state.ts';
 import { BACKGROUND_STEP, clusterTarget, type StepTable } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
-import { remedyTargetOf } from '../backup/catalog/missingData.ts';
+import { storageOf } from '../backup/catalog/backups.ts';
+import { withNewHistory } from '../backup/catalog/histories.ts';
+import { ACCEPT_DATA_LOSS, remedyTargetOf } from '../backup/catalog/missingData.ts';
 import { describeHistory } from '../backup/catalog/storageSource.ts';
 import { copiesOf } from '../backup/destinations.ts';
 import { hasCloneFailed } from '../restore/planner.ts';
@@ -31,10 +37,10 @@ const USE_COPY = editSpec(
   'spec.dataSource.fallback',
 );
 
-const START_EMPTY = editSpec(
-  'if the earlier data is not needed, remove spec.dataSource to start empty; its backups stay',
-  'spec.dataSource',
-);
+const START_EMPTY: Remedy = {
+  action: 'AcceptDataLoss',
+  description: 'if the earlier data is not needed, start empty; its backups stay',
+};
 
 /** How long the choices stand before the search is repeated. */
 const CHOICES_VALID: Millis = waitingPeriod(MINUTE);
@@ -48,11 +54,16 @@ const withoutSearch = ({ searchesOwnData: _, sourceChoices: __, ...state }: Stat
 export const awaitsSource = (input: PlannerInput): boolean =>
   input.state.searchesOwnData === true || hasCloneFailed(input);
 
-/** Removing the field gives the search up. After a failed restore, naming another storage begins it again. */
+/** No member has been created, so the database can still start empty. */
+export const awaitsSearch = ({ state }: PlannerInput): boolean =>
+  state.searchesOwnData === true && !awaitsClone(state);
+
+/** Removing the backups gives the search up. After a failed restore, naming another storage in `spec.dataSource` begins it again. */
 export const trackOwnData: StateUpdate = (input) => {
   const { state, desired } = input;
-  if (state.searchesOwnData) return desired.ownData === undefined ? withoutSearch(state) : state;
-  const isOtherStorage = desired.ownData && desired.ownData.storage !== state.restore?.searchedStorage;
+  const ownData = awaitsClone(state) && desired.ownData?.needsChoice ? undefined : desired.ownData;
+  if (state.searchesOwnData) return ownData === undefined ? withoutSearch(state) : state;
+  const isOtherStorage = ownData && ownData.storage !== state.restore?.searchedStorage;
   return isOtherStorage && hasCloneFailed(input) ? { ...state, searchesOwnData: true } : state;
 };
 
@@ -69,19 +80,29 @@ function searchBlock(input: PlannerInput, storage: string): Decision | null {
       description: `start with the data in ${describeHistory(point)}`,
     }),
   );
+  const mayUseCopy =
+    copiesOf(input).length > 0 && !desired.ownData?.fallback && !desired.ownData?.needsChoice;
   const corrections: Block['advice'] = [
     manual(
       'correct the spec, the storage or its Secrets; the search is repeated, and the database starts empty if the storage then has no backups of it',
     ),
-    ...(copiesOf(input).length > 0 && !desired.ownData?.fallback ? [USE_COPY] : []),
-    START_EMPTY,
+    ...(mayUseCopy ? [USE_COPY] : []),
   ];
+  const advice = failure || first === undefined ? corrections : ([first, ...others] as const);
+  const obstacle = desired.ownData?.needsChoice
+    ? `does not start, because ${storage} ${failure ? 'may have' : 'has'} earlier data of it`
+    : `cannot recover it from ${storage}`;
   return blocked(
     'DataSourceUnavailable',
-    `${desired.name} has no data, and cannot recover it from ${storage}: ${cause}`,
-    ...(failure || first === undefined ? corrections : ([first, ...others] as const)),
+    `${desired.name} has no data, and ${obstacle}: ${cause}`,
+    ...advice,
+    ...(awaitsSearch(input) ? [START_EMPTY] : []),
   );
 }
+
+/** The first check finds the hosts that have a directory mounted. In pods, it may need the members. */
+const awaitsCheck = (input: PlannerInput, storage: string): boolean =>
+  !input.observed.capabilities.externalRuntimes && storageOf(input, storage)?.checkedAt === null;
 
 export const planOwnData: Planner = (input) => {
   const { state, desired, observed, now } = input;
@@ -89,6 +110,8 @@ export const planOwnData: Planner = (input) => {
   const storage = `BackupStorage ${desired.ownData.storage}`;
   if (!observed.hosts.some(({ connected }) => connected))
     return verdict([wait('AgentNotConnected', `waiting for an agent that can search ${storage}`)], true);
+  if (awaitsCheck(input, desired.ownData.storage))
+    return verdict([wait('ObservationStale', `waiting for the check of ${storage}, to search it`)], true);
   const source = queuedRestores(input).find(({ namespaces }) => namespaces.length === 0)?.source;
   const chosen = source && 'name' in source && { chosen: source.name };
   const awaitsChoice = !chosen && Math.abs(now - (state.sourceChoices?.at ?? Number.NaN)) < CHOICES_VALID;
@@ -104,6 +127,23 @@ export const planOwnData: Planner = (input) => {
     ],
     true,
   );
+};
+
+/** AcceptDataLoss, before the first member is created. */
+export const ACCEPT_EMPTY_START: OperationRule = {
+  waitFor: ({ state }) =>
+    (state.sourceChoices ?? retryOf(state, 'findOwnData', 'cluster'))
+      ? null
+      : 'the storage is being searched',
+  begin: ({ state, now }) => {
+    const hasSeenData =
+      state.sourceChoices !== undefined ||
+      retryOf(state, 'findOwnData', 'cluster')?.code === 'BackupNotRestorable';
+    // If the storage could not be read, the search after the start still reports its data.
+    const next = hasSeenData ? withNewHistory(state, 'continued', now) : state;
+    return { work: { kind: 'AcceptDataLoss' }, state: withoutSearch(next) };
+  },
+  progress: ACCEPT_DATA_LOSS.progress,
 };
 
 export const OWN_DATA_STEPS: StepTable<StepOf<'findOwnData'>> = {

@@ -22,7 +22,7 @@ const ACCEPT: Remedy = {
   description: 'if the missing data is not needed, continue without it; its backups stay',
 };
 
-/** With an optional `dataSource`, the search is repeated at intervals that double between these. */
+/** The search is repeated at intervals that double between these. */
 const [FIRST_REPETITION, LAST_REPETITION] = [10 * MINUTE, DAY];
 
 /** A storage may show earlier data only later, as after the correction of its prefix or the return of its files. */
