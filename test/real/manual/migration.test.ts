@@ -56,6 +56,7 @@ test('the copy is planned, starts and catches up', async () => {
   expect(await shown('restart-migration', 'orders', '--plan')).toMatch(
     /start to copy[\s\S]*permanently deletes/,
   );
+  expect(await shown('restart-migration', 'orders')).toContain('add --yes');
   expect(await shown('cutover', 'orders', '--force')).toMatch(/not copied are lost[\s\S]*add --yes/);
   expect(await shown('get', 'mongodb')).toMatch(/Migrating/);
   expect(await shown('describe', 'mongodb', 'orders')).toMatch(

@@ -16,6 +16,8 @@ const FLAGS: Readonly<Record<string, readonly string[]>> = {
   RestoreBackup: ['--yes', '--no-wait'],
   UndoRestore: ['--yes', '--no-wait'],
   CancelBackup: [],
+  DeleteRestore: ['--yes'],
+  RestartMigration: ['--yes'],
   DeleteDatabase: ['--yes', '--no-wait'],
 };
 

@@ -237,7 +237,7 @@ test('commands report results and mistakes with their exit codes', async () => {
   }
 });
 
-test('without spec.backup or a writable storage, a selective restore keeps nothing unless Keep is requested', async () => {
+test('without spec.backup or a writable storage, a selective restore needs Discard', async () => {
   const name = drillInput().backups[0]?.status.storage ?? '';
   await cli.api.store.create({
     kind: 'BackupStorage',
@@ -249,8 +249,8 @@ test('without spec.backup or a writable storage, a selective restore keeps nothi
     },
   });
   const line = 'restore create orders --backup good --collection shop.a --plan';
-  expect((await run(line)).out).toMatch(/it cannot be undone: .* refuses writes/);
-  expect(await run(`${line} --previous-data keep`)).toMatchObject({
+  expect((await run(`${line} --previous-data discard`)).out).toContain('it cannot be undone');
+  expect(await run(line)).toMatchObject({
     code: 4,
     err: expect.stringContaining('--previous-data discard'),
   });

@@ -78,9 +78,19 @@ async function nextSteps({ client, namespace, io }: Context, name: string): Prom
   ].join('\n');
 }
 
-export async function restart(context: Context, word: string, options: OperationOptions): Promise<void> {
+export async function restart(
+  context: Context,
+  word: string,
+  options: OperationOptions & { readonly yes?: boolean },
+): Promise<void> {
   const name = databaseName(word);
   const spec = { type: 'RestartMigration' };
   if (!options.plan) await review(context, name, spec);
+  if (!options.yes && !options.plan)
+    await confirm(
+      context,
+      'deletes the data that has been copied, even if the source has lost it',
+      'add --yes to confirm',
+    );
   await requestOperation(context, name, spec, options);
 }

@@ -89,6 +89,7 @@ export function migrateCommands(program: CliCommand): void {
     .subcommand('restart-migration <name>', 'delete the data that a migration has copied, and copy it again')
     .waits('the operation to finish', '6h')
     .option('--plan', 'show the steps without running them')
+    .option('-y, --yes', 'do not ask for confirmation')
     .examples('belay restart-migration orders')
     .run(async (c, o, name) => (await import('./cutover.ts')).restart(c, name, o));
 }

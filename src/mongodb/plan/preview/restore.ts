@@ -77,9 +77,8 @@ export const canBeUndone = (input: PlannerInput, { keeps, previousData }: Accept
   (keeps === 'backup' || (keeps === 'directories' && undoObstacles(input).noCopyOf === undefined));
 
 function describeKept(input: PlannerInput, request: AcceptedRestore): string {
-  const { keeps, previousData, notKept, unencrypted, keepForMillis = 0 } = request;
-  if (keeps === 'nothing' || previousData === 'Discard')
-    return `it cannot be undone${notKept === undefined ? '' : `: ${notKept}`}`;
+  const { keeps, previousData, unencrypted, keepForMillis = 0 } = request;
+  if (keeps === 'nothing' || previousData === 'Discard') return 'it cannot be undone';
   const period = `for ${formatDuration(keepForMillis)}`;
   return keeps === 'backup'
     ? `it can be undone ${period}, from a safety backup${unencrypted ? `; ${UNENCRYPTED}` : ''}`

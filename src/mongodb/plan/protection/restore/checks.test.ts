@@ -146,6 +146,21 @@ test.each([
   expect(accepted.ok ? accepted.value.keeps : accepted.error[0]?.message).toContain(expected);
 });
 
+test.each([
+  [undefined, 'is in another namespace; to restore without a way back'],
+  ['Discard', 'nothing'],
+] as const)('without a place for a safety backup, previousData %s gives: %s', (previousData, expected) => {
+  const desired = target({ type: 'ReplicaSet', members: 3 });
+  const state = running(desired);
+  const observed = seen(state, desired, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
+  const source = { ...SOURCE, namespace: 'other' };
+  const accepted = acceptRestore(
+    { desired, state, observed, now: 0, all: views(state, observed) },
+    { uid: 'r', name: 'r', source, time: null, namespaces: ['shop.orders'], previousData },
+  );
+  expect(accepted.ok ? accepted.value.keeps : accepted.error[0]?.message).toContain(expected);
+});
+
 const PER_DB = { 'storage.directoryPerDB': 'true' };
 
 test('a physical backup is refused for its file layout only if it recorded one', () => {

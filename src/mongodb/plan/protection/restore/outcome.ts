@@ -119,8 +119,7 @@ function undoNotes(
   kept: KeptData | undefined,
   until: Millis,
 ): readonly string[] {
-  if (kept === undefined)
-    return restore.notKept === undefined ? [] : [`it cannot be undone: ${restore.notKept}`];
+  if (kept === undefined) return [];
   const damagedCluster = state.members.some(isRouter) && kept.directories?.available === false;
   return [
     ...(damagedCluster && restore.undo === undefined ? [ALL_SHARDS] : []),

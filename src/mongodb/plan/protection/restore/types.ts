@@ -111,8 +111,6 @@ export interface RestoreStrategy {
   readonly safetyStorage?: string;
   /** The safety backup is not encrypted, although its storage has a password. */
   readonly unencrypted?: true;
-  /** Why nothing is kept, although the request does not say Discard. */
-  readonly notKept?: string;
   /**
    * What the members do with a snapshot before the restore begins. Unless they `prepare` the data, they load it after
    * a switch to empty directories: with too little room they can only `check` it, and new members can do `nothing`.

@@ -96,19 +96,13 @@ function chooseStrategy(
   const maySetAside = switches && previousData !== 'Backup';
   const cramped = all.filter((view) => freeSpace(view) < spaceNeeded(input, view, source));
   if (maySetAside && cramped.length === 0) return { switches, keeps: 'directories' };
-  const noStorage = whyNoStorage(input, request, source);
-  const noBackup = noStorage ?? whyNoBackup(input, switches);
+  const noBackup = whyNoStorage(input, request, source) ?? whyNoBackup(input, switches);
   if (noBackup === null)
     return {
       switches,
       keeps: 'backup',
       ...(desired.backup === undefined && { safetyStorage: source.storage }),
     };
-  // Belay 0.2.0 ran such a restore, and its clients cannot set previousData.
-  const refused = (reason: string): RestoreStrategy | string =>
-    previousData === undefined && noStorage !== null
-      ? { switches, keeps: 'nothing', notKept: reason }
-      : reason;
   const damaged = damageOf(state)?.namespaces;
   if (
     damaged?.length === 0 ||
@@ -116,16 +110,14 @@ function chooseStrategy(
   )
     return { switches, keeps: 'nothing' };
   const [first] = cramped;
-  if (!maySetAside || first === undefined) return refused(noBackup);
+  if (!maySetAside || first === undefined) return noBackup;
   const mostHaveRoom = state.replicaSets.every(({ name }) => {
     const reachable = viewsOfSet(input, name).filter(({ facts }) => facts !== null);
     return reachable.filter((view) => !cramped.includes(view)).length >= majority(reachable.length);
   });
   if (mostHaveRoom) return { switches, keeps: 'directories' };
   const free = formatBytes(freeSpace(first));
-  return refused(
-    `the disk of ${first.member.name} has ${free} free and needs about ${formatBytes(spaceNeeded(input, first, source))} for a second copy, and ${noBackup}`,
-  );
+  return `the disk of ${first.member.name} has ${free} free and needs about ${formatBytes(spaceNeeded(input, first, source))} for a second copy, and ${noBackup}`;
 }
 
 /** For all members on this member's host. */
