@@ -9,6 +9,7 @@ import { backoff } from '../base/backoff.ts';
 import { type Clock, monotonicNow } from '../base/clock.ts';
 import { equalValues } from '../base/equal.ts';
 import { asBelayError, BelayError, permanent } from '../base/error.ts';
+import { inLanes } from '../base/lanes.ts';
 import type { Log } from '../base/log.ts';
 import type { Outcome } from '../base/result.ts';
 import { hash } from '../base/rng.ts';
@@ -34,7 +35,6 @@ import {
   SETTLE,
 } from './limits.ts';
 import { count, countStep, type EngineMetrics } from './metrics.ts';
-import { runPool } from './pool.ts';
 import type { AnyPlan, AnyStep, Performed, Provider, Reconciler, Report, Subject } from './provider.ts';
 import type { Fence, JournalOutcome, Store, StoredObject } from './store.ts';
 
@@ -436,7 +436,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
       const batch = ended.splice(0);
       if (batch.length > 0 && (await this.#commitOutcomes(run, batch))) gone = true;
     };
-    await runPool(items, parallelism, async (item) => {
+    await inLanes(items, parallelism, async (item) => {
       const effect = await this.#effect(run, item, subject, fresh);
       ended.push({ item, effect });
       writing = writing.then(write);

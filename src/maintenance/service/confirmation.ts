@@ -5,8 +5,8 @@
  */
 
 import { type Clock, monotonicNow } from '../../base/clock.ts';
+import { inLanes } from '../../base/lanes.ts';
 import type { Millis } from '../../base/units.ts';
-import { runPool } from '../../engine/pool.ts';
 import type { FreshHealth } from '../../mongodb/plan/core/freshHealth.ts';
 import { type Action, confirmedPart, type Fleet, type FleetSpec, resolve } from '../availability/index.ts';
 import type { LiveFleet } from './fleet.ts';
@@ -50,7 +50,7 @@ export class Confirmation {
       this.#expiresAt = Number.POSITIVE_INFINITY;
       return;
     }
-    await runPool(queue, OBSERVED_AT_ONCE, async (name) => {
+    await inLanes(queue, OBSERVED_AT_ONCE, async (name) => {
       this.#health.set(name, (await this.#source.observe?.(name)) ?? null);
     });
     this.#expiresAt = monotonicNow(this.#clock) + CONFIRMATION_AGE;

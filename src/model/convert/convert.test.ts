@@ -382,6 +382,19 @@ test('S8 secret-looking values in unknown fields are not kept', () => {
   });
 });
 
+test.each([
+  ['wrapped over lines', 'cMOkc3N3\r\n w7ZyZA==\n', 'pässwörd'],
+  ['empty', '', ''],
+  ['of a byte order mark and a percent sign', '77u/JTQx', '\ufeff%41'],
+  ['without padding', 'YQ', undefined],
+  ['with padding inside', 'YQ==YQ==', undefined],
+  ['of the URL alphabet', 'Pz8_', undefined],
+  ['of Windows-1252', 'cORzcw==', undefined],
+])('base64 in a Secret: %s', (_, password, expected) => {
+  const document = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'pw' }, data: { password } };
+  expect(validate(document).secret?.values['password']?.reveal()).toBe(expected);
+});
+
 test('a Secret document is read as a secret; other Kubernetes resources are skipped', () => {
   const document = read(
     'apiVersion: v1\nkind: Secret\nmetadata: {name: pw}\ndata: {password: cMOkc3N3w7ZyZA==}\nstringData: {other: canary-4}\n',

@@ -1,3 +1,4 @@
+import { z } from 'zod';
 import { attempt } from '../../base/attempt.ts';
 import type { Problem } from '../../base/error.ts';
 import { err, ok, type Result } from '../../base/result.ts';
@@ -53,22 +54,12 @@ export function skipReason(document: Loose): string | undefined {
 
 const asIs = (text: string): string => text;
 
-const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
+const base64 = z.base64();
 
-// This module cannot use Node APIs such as Buffer.
+/** The bytes must be UTF-8, of which `decodeURIComponent` is the only strict decoder in ECMAScript. */
 function fromBase64(text: string): string | undefined {
   const compact = text.replace(/\s+/g, '');
-  if (compact.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(compact)) return undefined;
-  let bits = 0;
-  let buffer = 0;
-  let encoded = '';
-  for (const character of compact.replace(/=+$/, '')) {
-    buffer = (buffer << 6) | ALPHABET.indexOf(character);
-    bits += 6;
-    if (bits < 8) continue;
-    bits -= 8;
-    encoded += `%${((buffer >> bits) & 0xff).toString(16).padStart(2, '0')}`;
-    buffer &= (1 << bits) - 1;
-  }
-  return attempt(() => decodeURIComponent(encoded), undefined);
+  if (!base64.safeParse(compact).success) return undefined;
+  const hex = z.util.uint8ArrayToHex(z.util.base64ToUint8Array(compact));
+  return attempt(() => decodeURIComponent(hex.replace(/../g, '%$&')), undefined);
 }

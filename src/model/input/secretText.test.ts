@@ -12,7 +12,6 @@ test.each([
   ['blank lines', '\n \ns3:cr€t\n\n \t\n'],
   ['a byte order mark', '\uFEFFs3:cr€t\n'],
   ['UTF-16 from PowerShell', utf16('\uFEFFs3:cr€t\r\n')],
-  ['UTF-16 without a byte order mark or line end', utf16('s3:cr€t')],
   ['big-endian UTF-16', utf16('\uFEFFs3:cr€t\n').swap16()],
 ])('a file with %s has the same secret', (_, file) => {
   for (const form of FORMS) expect(parse(file, form)).toEqual({ ok: true, value: 's3:cr€t' });
@@ -21,7 +20,8 @@ test.each([
 test.each([
   [' \n', 'is empty'],
   ['one\ntwo\n', 'has 2 lines instead of one'],
-  [Buffer.from('café\n', 'latin1'), 'is not UTF-8 or UTF-16 text'],
+  [Buffer.from('café\n', 'latin1'), 'is not UTF-8, nor UTF-16 with a byte order mark'],
+  [utf16('s3:cr€t'), 'is not UTF-8, nor UTF-16 with a byte order mark'],
 ])('%j is refused', (file, error) => {
   for (const form of FORMS) expect(parse(file, form)).toEqual({ ok: false, error });
 });

@@ -20,7 +20,7 @@ export type SecretLines = readonly [string, ...string[]];
 /** Returns the lines that are not blank. An error continues a sentence that names the file, and never quotes a secret. */
 export function parseSecrets(bytes: Uint8Array, form: SecretForm, most: number): Result<SecretLines, string> {
   const text = decodeText(bytes);
-  if (!text.ok) return err('is not UTF-8 or UTF-16 text');
+  if (!text.ok) return err('is not UTF-8, nor UTF-16 with a byte order mark');
   const lines = text.value.split(/\r\n?|\n/).filter((line) => line.trim() !== '');
   if (lines.length > most) return err(`has ${lines.length} lines instead of one`);
   const secrets: string[] = [];

@@ -5,7 +5,7 @@ import { DAY, SECOND } from '../../base/units.ts';
 import { distributionOf } from '../mongodb/catalog.ts';
 import { booleanAt, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
 import { parseDuration } from '../schema/quantity.ts';
-import { neverComes, parseCron } from '../schema/schedule.ts';
+import { neverComes } from '../schema/schedule.ts';
 import { shardedSnapshotProblem } from './snapshotRules.ts';
 
 type Found = { problems: Problem[]; warnings: Problem[] };
@@ -27,8 +27,7 @@ export function backupPolicyProblems(spec: Loose): readonly Problem[] {
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries())
     if (series !== null && textAt(schedule, 'type') === 'snapshot')
       problems.push({ path: `spec.backup.schedules[${index}].type`, message: `${series}; use type logical` });
-  const drill = parseCron(textAt(spec, 'backup', 'drill', 'cron') ?? '');
-  if (drill.ok && neverComes(drill.value))
+  if (neverComes(textAt(spec, 'backup', 'drill', 'cron') ?? ''))
     problems.push({
       path: 'spec.backup.drill.cron',
       message: 'never matches: that day does not exist in the specified months',

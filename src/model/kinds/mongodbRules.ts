@@ -16,7 +16,7 @@ import {
   valueAt,
 } from '../schema/paths.ts';
 import { parseDuration } from '../schema/quantity.ts';
-import { neverComes, parseCron } from '../schema/schedule.ts';
+import { neverComes } from '../schema/schedule.ts';
 import { adoptionProblems } from './adoption.ts';
 import { backupPolicyProblems } from './backupRules.ts';
 import { isBackupsOnlySpec } from './backupsOnly.ts';
@@ -244,8 +244,7 @@ function checkExposure(spec: Loose, found: Found): void {
 
 /** What would wait for ever would wait in silence. */
 function checkCron(path: string, text: string | undefined, problems: Problem[]): void {
-  const cron = text === undefined ? undefined : parseCron(text);
-  if (cron?.ok && neverComes(cron.value))
+  if (text !== undefined && neverComes(text))
     problems.push({ path, message: 'never matches: that day does not exist in the specified months' });
 }
 

@@ -1,3 +1,5 @@
+import { z } from 'zod';
+
 /** Longest DNS label; member host names and Kubernetes Services are labels. */
 export const MAX_LABEL_LENGTH = 63;
 /** Longest DNS name (RFC 1123) and so the longest object name. */
@@ -13,38 +15,21 @@ export function isDnsName(text: string): boolean {
   return text.length > 0 && text.length <= MAX_NAME_LENGTH && text.split('.').every(isDnsLabel);
 }
 
+const [ipv4, ipv6, range] = [z.ipv4(), z.ipv6(), z.union([z.cidrv4(), z.cidrv6()])];
+
 /** Whether the text is an IPv4 address in dotted form. */
-export function isIpv4(text: string): boolean {
-  const parts = text.split('.');
-  return parts.length === 4 && parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) <= 255);
-}
+export const isIpv4 = (text: string): boolean => ipv4.safeParse(text).success;
 
 /** Whether the text is an IPv6 address, with or without brackets; zones are not accepted. */
-export function isIpv6(text: string): boolean {
-  const bare = text.startsWith('[') && text.endsWith(']') ? text.slice(1, -1) : text;
-  if (!bare.includes(':')) return false;
-  const halves = bare.split('::');
-  if (halves.length > 2) return false;
-  const groups = halves.flatMap((half) => (half === '' ? [] : half.split(':')));
-  const last = groups.at(-1);
-  const v4Tail = last?.includes('.') === true;
-  if (v4Tail && !isIpv4(last)) return false;
-  const plain = v4Tail ? groups.slice(0, -1) : groups;
-  if (!plain.every((group) => /^[0-9a-f]{1,4}$/i.test(group))) return false;
-  const count = plain.length + (v4Tail ? 2 : 0);
-  return halves.length === 2 ? count < 8 : count === 8;
-}
+export const isIpv6 = (text: string): boolean => ipv6.safeParse(text.replace(/^\[(.*)\]$/, '$1')).success;
 
 /** Whether the text is an IP address literal of either family. */
 export const isIpLiteral = (text: string): boolean => isIpv4(text) || isIpv6(text);
 
 /** Whether the text is an address range such as 10.0.0.0/8 or 2001:db8::/32. */
-export function isCidr(text: string): boolean {
-  const [address = '', prefix = '', ...rest] = text.split('/');
-  if (rest.length > 0 || !/^\d{1,3}$/.test(prefix) || address.startsWith('[')) return false;
-  if (isIpv4(address)) return Number(prefix) <= 32;
-  return isIpv6(address) && Number(prefix) <= 128;
-}
+export const isCidr = (text: string): boolean =>
+  // Zod accepts a fraction as the length of an IPv6 prefix, and refuses the leading zeros that a stored range may have.
+  /\/\d{1,3}$/.test(text) && range.safeParse(text.replace(/\/0{1,2}(?=\d)/, '/')).success;
 
 /** Whether an IPv4 range is written as one host's address with its netmask, as `ip address` prints it. */
 export function hasHostBits(cidr: string): boolean {

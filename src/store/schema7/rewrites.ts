@@ -1,4 +1,5 @@
 import { addCodes } from './codes.ts';
+import { shortenCronSteps } from './cronSteps.ts';
 import { completeFirstState } from './firstState.ts';
 import { applySpecRevision } from './specRevision.ts';
 import type { Rewrite, Stored } from './stored.ts';
@@ -9,6 +10,7 @@ const REWRITES: readonly Rewrite[] = [
   addCodes,
   completeFirstState,
   applySpecRevision,
+  shortenCronSteps,
   // The defaults that 0.8.0 changed.
 ];
 

@@ -14,6 +14,10 @@ test.each([
   ['0 4 1 * 1', null],
   ['0 4 1 1 *', null],
   ['0 25 * * *', null],
+  ['0 4 L * *', null],
+  ['0 4 * * 1#2', null],
+  ['0 4 * * wed', 'Wednesdays at 04:00 UTC'],
+  ['5/10 * * * *', 'Every 10 minutes'],
 ])('%s is %s', (cron, text) => {
   expect(cronText(cron)).toBe(text);
 });

@@ -1,9 +1,13 @@
+import type { CronPattern } from 'croner';
 import { formatList } from '../../base/units.ts';
-import { type CronSchedule, parseCron } from '../../model/schema/schedule.ts';
+import { parseCron } from '../../model/schema/schedule.ts';
 
 const DAYS = ['Sundays', 'Mondays', 'Tuesdays', 'Wednesdays', 'Thursdays', 'Fridays', 'Saturdays'];
 /** A longer list would end in a count. */
 const MAX_LISTED = 5;
+
+/** Such as the last day of the month, or its second Monday. */
+const IRREGULAR_DAYS = /[#+]|(?<!@\w*)[LW](?!ed)/i;
 
 const twoDigits = (value: number): string => String(value).padStart(2, '0');
 
@@ -16,9 +20,15 @@ function stepOf(values: readonly number[], period: number): number | null {
 const every = (step: number, unit: string): string =>
   step === 1 ? `Every ${unit}` : `Every ${step} ${unit}s`;
 
-function daysText({ daysOfMonth, daysOfWeek, eitherDay }: CronSchedule): string | null {
+/** A pattern has a flag for each value of a field. */
+const valuesOf = (flags: readonly number[], first = 0): readonly number[] =>
+  flags.flatMap((flag, index) => (flag ? index + first : []));
+
+function daysText({ day, dayOfWeek, starDOM, starDOW }: CronPattern): string | null {
+  const [daysOfMonth, daysOfWeek] = [valuesOf(day, 1), valuesOf(dayOfWeek)];
   const [anyDate, anyWeekday] = [daysOfMonth.length === 31, daysOfWeek.length === 7];
-  if (eitherDay ? anyDate || anyWeekday : anyDate && anyWeekday) return 'Daily';
+  // When both fields are restricted, either may match.
+  if (starDOM || starDOW ? anyDate && anyWeekday : anyDate || anyWeekday) return 'Daily';
   if (anyDate && daysOfWeek.length <= MAX_LISTED) return formatList(daysOfWeek.map((day) => DAYS[day] ?? ''));
   if (anyWeekday && daysOfMonth.length <= MAX_LISTED)
     return `Monthly on day ${formatList(daysOfMonth.map(String))}`;
@@ -28,8 +38,8 @@ function daysText({ daysOfMonth, daysOfWeek, eitherDay }: CronSchedule): string 
 /** A cron expression in words. Null if it is invalid, or too irregular for a short sentence. */
 export function cronText(cron: string): string | null {
   const parsed = parseCron(cron);
-  if (!parsed.ok || parsed.value.months.length < 12) return null;
-  const { minutes, hours } = parsed.value;
+  if (!parsed.ok || parsed.value.month.includes(0) || IRREGULAR_DAYS.test(cron)) return null;
+  const [minutes, hours] = [valuesOf(parsed.value.minute), valuesOf(parsed.value.hour)];
   const days = daysText(parsed.value);
   const times = hours.flatMap((hour) => minutes.map((minute) => `${twoDigits(hour)}:${twoDigits(minute)}`));
   if (days !== null && times.length <= MAX_LISTED) return `${days} at ${formatList(times)} UTC`;

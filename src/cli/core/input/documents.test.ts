@@ -45,8 +45,6 @@ test.each([
   ['UTF-8 with a BOM', `\ufeff${USER}`],
   ['UTF-16LE with a BOM and CRLF', utf16(`\ufeff${USER.replaceAll('\n', '\r\n')}`)],
   ['UTF-16BE with a BOM', utf16(`\ufeff${USER}`).swap16()],
-  ['UTF-16LE', utf16(USER)],
-  ['UTF-16BE', utf16(USER).swap16()],
   ['CR line ends', USER.replaceAll('\n', '\r')],
 ])('reads %s', SLOW, async (_, input) => {
   expect((await convert(input)).out).toContain('username: müller');
@@ -55,14 +53,12 @@ test.each([
 
 test.each([
   ['Windows-1252', Buffer.from(USER, 'latin1'), '7:14', 'not valid UTF-8'],
-  [
-    'truncated UTF-8 after a real U+FFFD',
-    Buffer.from('a: \ufffd\nb: €').subarray(0, -1),
-    '2:4',
-    'not valid UTF-8',
-  ],
-  ['a lone surrogate', utf16('\ufeffa: 1\nb: \ud800x'), '2:4', 'not valid UTF-16LE'],
-  ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 97, 0, 0, 0]), '1:1', 'UTF-32'],
+  ['truncated UTF-8', Buffer.from('a: 1\nb: €').subarray(0, -1), '2:4', 'not valid UTF-8'],
+  ['text that another program failed to decode', 'a: m\ufffdller', '1:5', 'not valid UTF-8'],
+  ['UTF-16LE without a BOM', utf16(USER), '1:2', 'UTF-16 with a byte order mark'],
+  ['UTF-16BE without a BOM', utf16(USER).swap16(), '1:1', 'UTF-16 with a byte order mark'],
+  ['a lone surrogate', utf16('\ufeffa: 1\nb: \ud800x'), '2:4', 'save it as UTF-8'],
+  ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 97, 0, 0, 0]), '1:1', 'save it as UTF-8'],
   ['a no-break space after a key', 'a: 1\nb:\u00a02\nc: 3', '2:3', 'U+00A0'],
   ['no-break indentation', 'a:\n\u00a0\u00a0b: 2', '2:1', 'U+00A0'],
   ['a no-break space after a dash', 'a:\n  -\u00a0b', '2:4', 'U+00A0'],

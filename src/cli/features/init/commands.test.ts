@@ -59,7 +59,6 @@ test.each([
   'KEY:SECRET \n\n',
   'KEY : SECRET',
   'KEY\r\nSECRET \r\n',
-  Buffer.from('KEY:SECRET', 'utf16le'),
   Buffer.from('\uFEFFKEY:SECRET\r\n', 'utf16le'),
 ])('the keys are read from %j', async (file) => {
   expect(await keysFrom(file)).toEqual({ accessKeyId: 'KEY', secretAccessKey: 'SECRET', err: '' });

@@ -8,7 +8,7 @@ import { eventsFor } from '../status/events.ts';
 import { status } from '../status/status.ts';
 import { advance } from '../updateState.ts';
 import type { DesiredWindow, State } from './types.ts';
-import { closedWindow, windowAt } from './windows.ts';
+import { closedWindow, nextCronRun, windowAt } from './windows.ts';
 
 const HOUR = 3_600_000;
 const at = (text: string): number => Date.parse(text);
@@ -189,4 +189,11 @@ test('C7.1 an override is shown with who, why and until when, begins and ends wi
   expect(ended.ended.at(-1)?.message).toBe('maintenance windows apply again: done');
   expect(told(ended, wednesday + HOUR, is)).toMatchObject({ events: [over] });
   expect(closedWindow(set.desired, ended, wednesday + HOUR)).not.toBeNull();
+});
+
+test('a step from a start value, which admission accepts, opens a window and runs a schedule', () => {
+  const cron = '5/10 * * * *';
+  const window = { cron, timeZone: 'UTC', durationMillis: 60_000, text: cron };
+  expect(windowAt([window], 7 * 60_000)).toMatchObject({ kind: 'closed', opensAt: 15 * 60_000 });
+  expect(nextCronRun(cron, 0)).toBe(5 * 60_000);
 });

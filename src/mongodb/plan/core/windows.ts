@@ -1,6 +1,8 @@
 /** Maintenance windows: the times when voluntary disruptions are allowed. */
+
 import { Cron } from 'croner';
 import type { Millis } from '../../../base/units.ts';
+import { CRON_SYNTAX } from '../../../model/schema/schedule.ts';
 import type { Desired, DesiredWindow, State, WindowOverride } from './types.ts';
 
 /** `closed` describes the next window. */
@@ -35,7 +37,7 @@ function cronOf({ cron, timeZone }: Pick<DesiredWindow, 'cron' | 'timeZone'>): C
   const known = crons.get(key);
   if (known !== undefined) return known;
   if (crons.size >= MOST_CRONS) crons.clear();
-  const made = new Cron(cron, { timezone: timeZone, paused: true });
+  const made = new Cron(cron, { ...CRON_SYNTAX, timezone: timeZone, paused: true });
   crons.set(key, made);
   return made;
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { settle } from '../../test/support/engine/clock.ts';
-import { runPool } from './pool.ts';
+import { inLanes } from './lanes.ts';
 
 /** Work that the test ends. */
 function work() {
@@ -21,20 +21,20 @@ function work() {
 
 test('concurrency is limited, and each item starts as soon as a slot is free', async () => {
   const { begun, one, end } = work();
-  const all = runPool(['a', 'b', 'c', 'd'], 2, one);
+  const all = inLanes(['a', 'b', 'c', 'd'], 2, one);
   expect(begun).toEqual(['a', 'b']);
   await end('b');
   expect(begun).toEqual(['a', 'b', 'c']);
   await end('a');
   for (const item of ['c', 'd']) await end(item);
   await all;
-  await runPool([], 2, one);
+  await inLanes([], 2, one);
 });
 
 test('S2 S16 after a failure, no item starts, running ones finish, and the first error is thrown', async () => {
   const { begun, one, end } = work();
   let told: unknown = null;
-  const all = runPool(['a', 'b', 'c'], 2, one).catch((failure: unknown) => {
+  const all = inLanes(['a', 'b', 'c'], 2, one).catch((failure: unknown) => {
     told = failure;
   });
   await end('b', new Error('first'));
