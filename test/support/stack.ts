@@ -60,6 +60,8 @@ export class Stack {
   /** A random range below the ephemeral ports, so that concurrent stacks rarely collide. */
   readonly #firstPort = 10_000 + 20 * randomInt(1_000);
   readonly #joined = new Map<string, string>();
+  /** Starts each agent again, as it last ran. */
+  readonly #restartAgent = new Map<string, () => ChildProcess>();
   readonly #ports = new Map<string, { api: number; agents: number }>();
   /** How long a wait may take; more where many members change one after the other. */
   patience = PATIENCE;
@@ -202,6 +204,8 @@ export class Stack {
       options.binDir ?? MONGODB_DIR,
       ...(options.flags ?? []),
     ];
+    const withoutJoin = [...args];
+    this.#restartAgent.set(name, () => this.spawn(withoutJoin, {}, options.prefix));
     let env = {};
     if (!this.#joined.has(name)) {
       const invitation = await this.server.api.request<{ token: string; caFingerprint: string }>(
@@ -219,19 +223,32 @@ export class Stack {
     return child;
   }
 
+  /** Replaces a release with today's code. The agents start first, because the control plane refuses the old ones. */
+  async upgrade(options: ServerStart = {}): Promise<void> {
+    await Promise.all([this.server.process, ...this.agents.values()].map(terminate));
+    this.executable = BELAY;
+    for (const [name, restart] of this.#restartAgent) this.agents.set(name, restart());
+    this.server = await this.startServer('server', options);
+    for (const name of this.agents.keys()) await this.#untilConnected(name);
+  }
+
   /** The agent's next start gets a join token again. */
   forgetJoin(name: string): void {
     this.#joined.delete(name);
   }
 
-  /** Waits for the host to connect and gives it ports of this stack. */
-  async #configureHost(name: string, portsFrom: number): Promise<void> {
+  async #untilConnected(name: string): Promise<void> {
     await this.until(async () => {
       const host = await this.server.api
         .get<ApiObject>(objectPath('hosts', 'default', name))
         .catch(() => null);
       return (host?.status as { connected?: boolean } | undefined)?.connected === true;
     }, `agent ${name} connected`);
+  }
+
+  /** Waits for the host to connect and gives it ports of this stack. */
+  async #configureHost(name: string, portsFrom: number): Promise<void> {
+    await this.#untilConnected(name);
     await this.server.api.request('PATCH', objectPath('hosts', 'default', name), {
       body: {
         apiVersion: 'belay.dev/v1',

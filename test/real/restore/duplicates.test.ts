@@ -21,7 +21,7 @@ import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installRelease } from '../../support/release.ts';
 import { range } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack } from '../../support/stack.ts';
 
 const [SMALL, LARGE] = [4_000, 18];
 /** The first `_id` of each shard. */
@@ -107,10 +107,7 @@ beforeAll(async () => {
   await db.withClient(fill, 'backup');
   expected = await stateOf(db);
   released = await backUp('released', 's2');
-  await Promise.all([stack.server.process, stack.agents.get('local')].map((child) => terminate(child)));
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
-  await stack.startAgent('local');
+  await stack.upgrade();
   await db.change({});
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));

@@ -1,6 +1,3 @@
-// @builds 8.0
-/** Backups and oplog that 0.2.0 saved, and restorable ranges across restores and undos. */
-import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Moment, Workload } from '../../../src/selftest/workload.ts';
@@ -10,7 +7,7 @@ import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { installRelease } from '../../support/release.ts';
 import { insert, ONE_MEMBER, range, restore, untilRestore, WITH_PITR } from '../../support/restores.ts';
-import { BELAY, Stack } from '../../support/stack.ts';
+import { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
 let db: Database;
@@ -61,11 +58,7 @@ beforeAll(async () => {
   ).toISOString();
   await laterRanges();
 
-  for (const child of [stack.server.process, ...stack.agents.values()])
-    if (child.kill('SIGTERM')) await once(child, 'exit');
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
-  await stack.startAgent('local');
+  await stack.upgrade();
 });
 afterAll(() => stack?.stop());
 

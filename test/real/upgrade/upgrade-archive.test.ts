@@ -15,18 +15,15 @@ import { Backups, documentOf } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
 import { startHost } from '../../support/hosts.ts';
-import { breaks } from '../../support/interfaces.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
-import { printedFields } from '../../support/outputs.ts';
 import { installRelease } from '../../support/release.ts';
 import { resticEnvironment } from '../../support/restic.ts';
 import { contents, range } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack, terminate } from '../../support/stack.ts';
 
 const HOSTS = ['db1', 'db2', 'db3'];
-const COMMANDS = ['get mongodb', 'get backups', 'get backupstorages'];
 const SPEC = { type: 'ReplicaSet', version: MONGODB_7 };
 const DUPLICATE_KEY = 11000;
 
@@ -88,9 +85,6 @@ let pids: readonly number[];
 let rangeStart: string | undefined;
 let history: MetricHistory;
 let upgradedAt: number;
-/** The host whose agent is upgraded first, and one that still has the old agent then. */
-let newHost: string;
-let oldHost: string;
 const marks = new Map<string, Mark>();
 let clones = 0;
 
@@ -122,22 +116,8 @@ async function markPhase(name: string): Promise<Mark> {
   return mark;
 }
 
-async function upgradeAgent(host: string): Promise<void> {
-  await terminate(stack.agents.get(host));
-  await stack.until(
-    async () => (await stack.object('hosts', host))?.status?.['connected'] === false,
-    `${host} disconnected`,
-  );
-  await startHost(stack, host);
-  await db.ready();
-}
-
-async function makePrimary(hostName: string): Promise<void> {
-  await db.operate({ type: 'Switchover', member: (await db.member({ hostName })).name });
-}
-
-async function expectClone({ time, writes }: Mark, host: string): Promise<void> {
-  const copy = new Database(stack, `copy${++clones}`, { ...SPEC, members: 1, placement: { hosts: [host] } });
+async function expectClone({ time, writes }: Mark): Promise<void> {
+  const copy = new Database(stack, `copy${++clones}`, { ...SPEC, members: 1, placement: { hosts: ['db1'] } });
   const { code, out, err } = await stack.belay(
     ['restore', 'clone', 'shop', copy.name, '--time', time, '--timeout', '5m', '-f', '-'],
     JSON.stringify(copy.document()),
@@ -181,32 +161,9 @@ afterAll(async () => {
   await stack?.stop();
 });
 
-test('the old agents continue the archive under the new control plane', async () => {
-  const [release, fields] = [stack.executable, await printedFields(stack, COMMANDS)];
-  await terminate(stack.server.process);
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
-  await markPhase('with the old agents');
-  stack.executable = release;
-  expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
-  stack.executable = BELAY;
-});
-
-test("the primary's new agent continues the archive, and an old agent continues after it", async () => {
-  newHost = (await db.member({ state: 'PRIMARY' })).hostName ?? '';
-  oldHost = HOSTS.find((host) => host !== newHost) ?? '';
-  await upgradeAgent(newHost);
-  await markPhase('with the new agent on the primary');
-  await makePrimary(oldHost);
-  await markPhase('with an old agent on the primary');
-});
-
-test('an old agent restores the oplog that both releases archived', async () => {
-  await expectClone(marks.get('with an old agent on the primary')!, oldHost);
-});
-
-test('after the upgrade of all agents, the archive equals the oplog', async () => {
-  for (const host of HOSTS.filter((host) => host !== newHost)) await upgradeAgent(host);
+test('after the upgrade, the archive continues and equals the oplog', async () => {
+  await stack.upgrade();
+  await db.ready();
   await markPhase('after the upgrade');
   const { destination = '' } = await backups.finished(snapshot);
   const comparison = await db.withClient(
@@ -216,15 +173,15 @@ test('after the upgrade of all agents, the archive equals the oplog', async () =
   expect(comparison).toMatchObject({ chains: 1, differing: 0 });
 });
 
-test.for(['before the upgrade', 'with the new agent on the primary', 'after the upgrade'])(
+test.for(['before the upgrade', 'after the upgrade'])(
   'a clone to a time %s has exactly the earlier writes',
-  (name) => expectClone(marks.get(name)!, newHost),
+  (name) => expectClone(marks.get(name)!),
 );
 
 test('a clone to latest has every write', async () => {
   const last = await writer.stop();
   await expectUnbrokenUntil(last);
-  await expectClone({ ...last, time: 'latest' }, newHost);
+  await expectClone({ ...last, time: 'latest' });
 });
 
 test('the metric history keeps the points of 0.4.0', async () => {

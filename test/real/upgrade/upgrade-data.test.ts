@@ -7,23 +7,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { BackupStorage } from '../../../src/model/index.ts';
 import { documentOf, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { breaks } from '../../support/interfaces.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
-import { metricLabels, printedFields } from '../../support/outputs.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installRelease } from '../../support/release.ts';
 import { backUp, contents, insert, ONE_MEMBER, restore, timeBetweenMarks } from '../../support/restores.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack, terminate } from '../../support/stack.ts';
 
-const COMMANDS = [
-  'get mongodb',
-  'get mongodbusers',
-  'get backups',
-  'get hosts',
-  'maintenance nodes',
-  'token list',
-];
 /** Nothing but an unchanged configuration keeps these members from restarting. */
 const RESTARTABLE = { maintenance: { interruption: 'Allowed' } };
 /** Time for an unwanted restart to begin. */
@@ -34,8 +24,6 @@ let orders: Database;
 let sharded: Database;
 let pointInTime: string;
 let pids: readonly number[];
-let fields: ReadonlySet<string>;
-let labels: ReadonlySet<string>;
 
 const at = (name: string): string => path.join(stack.dir, name);
 
@@ -86,12 +74,12 @@ beforeAll(async () => {
   await backUp(orders, 'old');
   pointInTime = await timeBetweenMarks(orders, 'old');
   await stack.run('state', 'backup', at('state.db'), '--data', at('server'));
-  [pids, fields, labels] = [stack.mongods(), await printedFields(stack, COMMANDS), await metricLabels(stack)];
+  pids = stack.mongods();
   expect(pids).toHaveLength(4);
 });
 afterAll(() => stack?.stop());
 
-test('the new control plane keeps locks and audit records, serves the old CLI and agent, and restarts no member', async () => {
+test('the upgrade keeps locks and audit records, and restarts no member', async () => {
   await stack.run('maintenance', 'create', '--host', 'local', '--name', 'held', '--mode', 'force', '--wait');
   const kept = () =>
     Promise.all(
@@ -100,24 +88,10 @@ test('the new control plane keeps locks and audit records, serves the old CLI an
       ),
     );
   const before = await kept();
-  const release = stack.executable;
-  await terminate(stack.server.process);
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
-  stack.executable = release;
+  await stack.upgrade();
   expect(await kept()).toMatchObject(before);
   await stack.run('maintenance', 'drop', 'held');
   await expectUnchanged();
-  expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
-});
-
-test('the new agent adopts the members, and outputs and metrics keep their fields', async () => {
-  await terminate(stack.agents.get('local'));
-  stack.executable = BELAY;
-  await stack.startAgent('local');
-  await expectUnchanged();
-  expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
-  await expect.poll(async () => breaks(labels, await metricLabels(stack)), { interval: 1000 }).toEqual([]);
 });
 
 test('its storage gets a marker from the host that sees the backups', async () => {

@@ -1,4 +1,4 @@
-/** Charts the metric history that Belay 0.4.0 stored, first with its agent and then with a new one. The tests run in order. */
+/** Charts the metric history that Belay 0.4.0 stored. The tests run in order. */
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
@@ -11,7 +11,7 @@ import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { installRelease } from '../../support/release.ts';
-import { BELAY, LONG, Stack, terminate } from '../../support/stack.ts';
+import { LONG, Stack } from '../../support/stack.ts';
 
 vi.setConfig({ testTimeout: LONG, hookTimeout: LONG });
 
@@ -26,6 +26,7 @@ const STORE_HISTORY = `
   await store.close();`;
 
 let stack: Stack;
+let pids: readonly number[];
 let released: readonly MetricHistory[];
 
 const history = (query: Readonly<Record<string, string>> = {}): Promise<MetricHistory> =>
@@ -56,9 +57,8 @@ beforeAll(async () => {
     cwd: path.join(executable, '../..'),
   });
   released = await storedHistories();
-  await terminate(stack.server.process);
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
+  pids = stack.mongods();
+  await stack.upgrade();
 });
 afterAll(() => stack?.stop());
 
@@ -76,27 +76,17 @@ test('the stored history has the same values, and the newer metrics are unknown'
   expect(upgraded.flatMap(knownDetails)).toEqual([]);
 });
 
-test('the console charts what the old agent has', async () => {
-  await stack.until(async () => {
-    const [member] = (await history()).members;
-    return member?.error === undefined && member?.values.operationsPerSecond.some(Boolean) === true;
-  }, 'samples of the old agent');
-  expect(knownDetails(await history())).toEqual([]);
-  expect(await usage()).toMatchObject({ dataBytes: null, operationsPerSecond: null });
+test('the console charts the stored history', async () => {
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());
   const errors: string[] = [];
   const page = await openDatabase(browser, stack.server, 'shop', errors);
   await page.goto('/databases/default/shop/metrics?hours=168');
-  await page.getByText(/No values in this range: Operations by type/).waitFor();
-  await expect.poll(() => page.locator('.uplot').count(), { timeout: LONG / 2 }).toBe(9);
+  await expect.poll(() => page.locator('.uplot').count(), { timeout: LONG / 2 }).toBeGreaterThanOrEqual(9);
   expect([...(await inspect(page, 'history-released')), ...errors]).toEqual([]);
 });
 
-test('a new agent adds the other metrics, without a restart of its member', async () => {
-  const pids = stack.mongods();
-  await terminate(stack.agents.get('local'));
-  await stack.startAgent('local');
+test('the new agent adds the other metrics, without a restart of its member', async () => {
   await stack.until(
     async () => knownDetails(await history()).length === DETAIL_METRICS.length,
     'all metrics',

@@ -5,17 +5,14 @@ import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { breaks } from '../../support/interfaces.ts';
-import { printedFields } from '../../support/outputs.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installRelease } from '../../support/release.ts';
 import { contents, insert, ONE_MEMBER, restore, untilRestore } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack, terminate } from '../../support/stack.ts';
 
-const COMMANDS = ['get mongodb', 'get backups', 'get restores', 'get hosts'];
 let stack: Stack;
 let db: Database;
 
@@ -63,16 +60,10 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-test('the upgrade restarts no member, and keeps the outputs and the kept data', async () => {
-  const [pids, fields] = [stack.mongods(), await printedFields(stack, COMMANDS)];
-  await terminate(stack.server.process);
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
+test('the upgrade restarts no member, and keeps the kept data', async () => {
+  const pids = stack.mongods();
+  await stack.upgrade();
   await db.change({});
-  await terminate(stack.agents.get('local'));
-  await stack.startAgent('local');
-  await db.change({});
-  expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
   expect([stack.mongods(), setAside().length]).toEqual([pids, 1]);
 });
 

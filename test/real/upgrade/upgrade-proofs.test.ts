@@ -8,7 +8,7 @@ import { installRelease } from '../../support/release.ts';
 import { resticEnvironment } from '../../support/restic.ts';
 import { insert, ONE_MEMBER } from '../../support/restores.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack } from '../../support/stack.ts';
 
 test('the upgrade restarts no member, and BackupReady stays True until the old snapshot is proven', async () => {
   const stack = await Stack.start({
@@ -31,16 +31,7 @@ test('the upgrade restarts no member, and BackupReady stays True until the old s
   await backups.condition('Configured');
   const pids = stack.mongods();
 
-  await terminate(stack.server.process);
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
-  await backups.untilSummary(
-    ({ proof }) => proof?.state === 'NotProven' && proof.message.includes('upgrade it'),
-  );
-  await backups.condition('Configured');
-
-  await terminate(stack.agents.get('local'));
-  await stack.startAgent('local');
+  await stack.upgrade();
   await backups.untilSummary(({ proof }) => proof?.message.includes('is running') === true);
   await backups.condition('Configured');
   const backupReady = async () => (await db.status()).conditions?.find(({ type }) => type === 'BackupReady');

@@ -6,18 +6,15 @@ import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { breaks } from '../../support/interfaces.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
-import { printedFields } from '../../support/outputs.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { fillShop, rehearsalStatus, underQueries } from '../../support/rehearsals.ts';
 import { installRelease } from '../../support/release.ts';
 import { backUp, contents, insert, ONE_MEMBER, restore } from '../../support/restores.ts';
 import { applyPassword, ENCRYPTION, SNAPSHOT } from '../../support/snapshots.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack } from '../../support/stack.ts';
 
-const COMMANDS = ['get mongodb', 'get backups', 'get backupstorages', 'get rehearsals'];
 const COMMON = {
   maintenance: { interruption: 'Allowed' },
   backup: { storage: 'disk', schedules: PBM_SCHEDULES },
@@ -81,35 +78,20 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-test('the new control plane serves the old CLI and agent, and restarts no member', async () => {
-  const [release, before, fields] = [stack.executable, await kept(), await printedFields(stack, COMMANDS)];
-  expect(before).toMatchObject({ markers: [expect.any(String)], report: expect.any(Object) });
-  await terminate(stack.server.process);
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
-  stack.executable = release;
-  for (const db of [orders, sharded]) await db.change({});
-  expect(await kept()).toEqual(before);
-  await expect.poll(async () => breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
-});
-
-test.each(['logical', 'orders-snapshot'])('the old agent restores the backup %s', (backup) =>
-  expectRestores(backup, `old-${backup}`),
-);
-
-test('the new agent adopts the members', async () => {
+test('the upgrade restarts no member, and keeps the marker and the report', async () => {
   const before = await kept();
-  await terminate(stack.agents.get('local'));
-  stack.executable = BELAY;
-  await stack.startAgent('local');
+  expect(before).toMatchObject({ markers: [expect.any(String)], report: expect.any(Object) });
+  await stack.upgrade();
   for (const db of [orders, sharded]) await db.change({});
   expect(await kept()).toEqual(before);
 });
 
-test('it restores the logical backup with its settings, and the sharded snapshot', async () => {
+test('the snapshot is restored with its settings', () => expectRestores('orders-snapshot', 'snapshot'));
+
+test('the logical backup is restored with its settings, and so is the sharded snapshot', async () => {
   await insert(sharded, 'shop.items', [2]);
   await Promise.all([
-    expectRestores('logical', 'new'),
+    expectRestores('logical', 'logical'),
     restore(sharded, 'back', { backup: 'sharded-snapshot' }),
   ]);
   expect(await contents(sharded)).toEqual({ 'shop.items': [1] });

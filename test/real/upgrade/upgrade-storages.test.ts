@@ -15,7 +15,7 @@ import { installRelease } from '../../support/release.ts';
 import { resticEnvironment } from '../../support/restic.ts';
 import { contents, insert, ONE_MEMBER } from '../../support/restores.ts';
 import { applyPassword, ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack, terminate } from '../../support/stack.ts';
 
 const OFFSITE = { storage: 'offsite' };
 let stack: Stack;
@@ -98,8 +98,7 @@ beforeAll(async () => {
     recursive: true,
     filter: (file) => !file.endsWith('.tmp'),
   });
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
+  await stack.upgrade();
 });
 afterAll(() => stack?.stop());
 
@@ -114,7 +113,7 @@ test("the records lose the storage's password and keep the rest, and an admin re
   );
 });
 
-test('with the old agent, the link is refused, and nothing is deleted through it', async () => {
+test('the link is refused, and nothing is deleted through it', async () => {
   await setCopies(OFFSITE, { storage: 'link', recoveryWindow: '10s' });
   await untilRefused('link');
   expect(await backups.finished(proven[2]!)).toMatchObject({ state: 'Succeeded' });
@@ -127,8 +126,6 @@ test('a new link gets no backup', async () => {
 });
 
 test('without the links, both storages keep their proofs, and no member restarts', async () => {
-  await terminate(stack.agents.get('local'));
-  await stack.startAgent('local');
   await setCopies(OFFSITE);
   await backups.delete(proven[2]!);
   expect(await untilProtected(2)).toEqual(proven.slice(0, 2));

@@ -6,7 +6,7 @@ import { Database } from '../../support/database.ts';
 import { PAGERDUTY_EVENT, ROUTING_KEY } from '../../support/pagerduty.ts';
 import { startReceiver } from '../../support/receiver.ts';
 import { installRelease } from '../../support/release.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack, terminate } from '../../support/stack.ts';
 import { postgresMissing, startPostgres } from '../../support/store/postgres.ts';
 
 test.concurrent.for(['SQLite', 'PostgreSQL'])(
@@ -42,9 +42,7 @@ test.concurrent.for(['SQLite', 'PostgreSQL'])(
     );
     const [events, audit] = [await items('events'), await items('audit?type=change')];
     const { spec } = (await stack.object('mongodb', 'wide'))!;
-    await terminate(stack.server.process);
-    stack.executable = BELAY;
-    stack.server = await stack.startServer('server', server);
+    await stack.upgrade(server);
     expect(await stack.object('mongodb', 'wide')).toMatchObject({ spec });
     expect(await items('audit?type=change')).toEqual(audit);
     const times = JSON.stringify(events).match(/"firstTimestamp":"[^"]+"/g) ?? ['an event'];

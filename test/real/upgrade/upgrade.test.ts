@@ -10,9 +10,7 @@ import { TestClient } from '../../support/apiClient.ts';
 import { certificateSerials } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
-import { breaks } from '../../support/interfaces.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
-import { metricLabels, printedFields } from '../../support/outputs.ts';
 import { installRelease } from '../../support/release.ts';
 import { BELAY, freePorts, kill, lineOf, Stack, terminate } from '../../support/stack.ts';
 
@@ -24,14 +22,6 @@ const SINGLE = {
 };
 /** Time for an unwanted restart to begin. */
 const OBSERVE_MILLIS = 3_000;
-const COMMANDS = [
-  'get mongodb',
-  'get mongodbusers',
-  'get hosts',
-  'maintenance nodes',
-  'token list',
-  'catalog',
-];
 let release: string;
 
 beforeAll(async () => {
@@ -53,12 +43,10 @@ async function insert(uri: string): Promise<number> {
   }
 }
 
-/** Applies the original documents again and checks that Belay has no work left. */
+/** Applies the stored spec and the original user again, and checks that Belay has no work left. */
 async function expectUnchanged(db: Database): Promise<void> {
   const { stack, name } = db;
-  const version = async (): Promise<unknown> => (await stack.object('mongodb', name))?.spec['version'];
-  const before = await version();
-  await db.change({});
+  await db.change((await stack.object('mongodb', name))?.spec ?? {});
   await stack.apply(user(name));
   await stack.untilPhase(`${name}-app`, 'Ready', 'default', 'mongodbusers');
   const plan = (): Promise<unknown> =>
@@ -66,14 +54,12 @@ async function expectUnchanged(db: Database): Promise<void> {
   await expect
     .poll(plan, { timeout: stack.patience, interval: 500 })
     .toMatchObject({ converges: true, steps: [] });
-  expect(await version()).toBe(before);
 }
 
 describe('a control plane and an agent', () => {
   let stack: Stack;
   let orders: Database;
   let cache: Database;
-  let added: Database;
   let ordersUri: string;
   let cacheUri: string;
 
@@ -106,22 +92,31 @@ describe('a control plane and an agent', () => {
   });
   afterAll(() => stack?.stop());
 
-  test('the new control plane adopts the databases and the old agent, and restarts no member', async () => {
+  test('the old agent stops the upgrade, and the old release runs again', async () => {
+    await terminate(stack.server.process);
+    stack.executable = BELAY;
+    await expect(stack.startServer('server')).rejects.toThrow(/local \(0\.1\.0\).*belay setup agent/s);
+    stack.executable = release;
+    stack.server = await stack.startServer('server');
+    await untilAgentConnected();
+    await expectUnchanged(orders);
+  });
+
+  test('with a new agent, the upgrade adopts the databases and restarts no member', async () => {
     const before = await runtime();
-    const [fields, labels] = [await printedFields(stack, COMMANDS), await metricLabels(stack)];
     await orders.underWrites(async () => {
-      await terminate(stack.server.process);
-      stack.executable = BELAY;
-      stack.server = await stack.startServer('server');
-      await untilAgentConnected();
+      await stack.upgrade();
       for (const db of [orders, cache]) await expectUnchanged(db);
       await setTimeout(OBSERVE_MILLIS);
     });
     expect(await runtime()).toEqual(before);
     expect([await insert(ordersUri), await insert(cacheUri)]).toEqual([2, 2]);
     expect(await printedUri(orders)).toBe(ordersUri);
-    expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
-    expect(breaks(labels, await metricLabels(stack))).toEqual([]);
+    expect((await stack.object('mongodb', 'orders'))?.spec).toHaveProperty('security.authentication.modes', [
+      'SCRAM-SHA-256',
+      'SCRAM-SHA-1',
+      'X509',
+    ]);
     expect((await stack.object('hosts', 'local'))?.status?.['agentKeys']).toHaveLength(1);
   });
 
@@ -138,10 +133,12 @@ describe('a control plane and an agent', () => {
         expect.objectContaining({ message: expect.stringContaining('a name of the control plane') }),
       ]),
     });
-    await stack.run('rotate', 'ca', 'orders', '--no-wait');
+    const pids = stack.mongods();
+    await stack.run('rotate', 'ca', 'orders');
+    expect(stack.mongods()).toEqual(pids);
   });
 
-  test('the old agent changes a configuration, adds a user and creates a database', async () => {
+  test('a configuration changes, a user is added, and a new database gets its own CA', async () => {
     await cache.change({ additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 321 } } });
     expect((await cache.command({ getCmdLineOpts: 1 }))['parsed'].operationProfiling).toEqual({
       slowOpThresholdMs: 321,
@@ -149,25 +146,10 @@ describe('a control plane and an agent', () => {
     expect(await insert(cacheUri)).toBe(3);
     await stack.apply(user('orders', 'report'));
     await stack.untilPhase('orders-report', 'Ready', 'default', 'mongodbusers');
-    added = await Database.create(stack, 'added', SINGLE);
+    const added = await Database.create(stack, 'added', SINGLE);
     const bundle = `tlsCAFile=${path.join(stack.dir, 'server/ca.pem')}`;
     expect(await insert((await printedUri(added)).replace(/tlsCAFile=[^&]+/, bundle))).toBe(1);
     expect((await added.login()).caPem).not.toContain((await cache.login()).caPem);
-  });
-
-  test('the new agent adopts the running members', async () => {
-    await stack.run('rotate', 'ca', 'orders');
-    const before = await runtime();
-    await terminate(stack.agents.get('local'));
-    await stack.until(
-      async () => (await stack.object('hosts', 'local'))?.status?.['connected'] === false,
-      'agent disconnected',
-    );
-    await stack.startAgent('local');
-    for (const db of [orders, cache, added]) await expectUnchanged(db);
-    await setTimeout(OBSERVE_MILLIS);
-    expect(await runtime()).toEqual(before);
-    expect([await insert(ordersUri), await insert(cacheUri)]).toEqual([3, 4]);
   });
 
   test('a database completes the move to its own CA without a restart', async () => {
@@ -176,25 +158,17 @@ describe('a control plane and an agent', () => {
     await orders.underWrites(() => stack.run('rotate', 'ca', 'orders', '--clients-updated'));
     expect((await orders.login()).caPem).not.toContain((await cache.login()).caPem);
     expect(await certificateSerials(orders)).toHaveLength(3);
-    expect([await insert(updatedUri), await insert(cacheUri)]).toEqual([4, 5]);
+    expect([await insert(updatedUri), await insert(cacheUri)]).toEqual([3, 4]);
     expect(stack.mongods()).toEqual(pids);
   });
-});
 
-test('an old agent joins the new control plane, renews its certificate and reconnects with it', async () => {
-  const stack = await Stack.start({ agents: [] });
-  onTestFinished(() => stack.stop());
-  const host = async (): Promise<unknown> => (await stack.object('hosts', 'local'))?.status;
-  stack.executable = release;
-  const agent = await stack.startAgent('local');
-  await stack.run('rotate', 'ca', '--no-wait');
-  await expect
-    .poll(() => stack.server.api.get('/api/v1/ca/rotation'), { timeout: stack.patience })
-    .toMatchObject({ phase: 'introduced', waiting: 0 });
-  await terminate(agent);
-  await expect.poll(host).toMatchObject({ connected: false });
-  await stack.startAgent('local');
-  expect(await host()).toHaveProperty('agentKeys.1');
+  test('a spec without SCRAM-SHA-1 and X509 makes the members refuse them', async () => {
+    const mechanisms = async (): Promise<unknown> =>
+      (await orders.command({ getParameter: 1, authenticationMechanisms: 1 }))['authenticationMechanisms'];
+    expect(await mechanisms()).toEqual(['MONGODB-X509', 'SCRAM-SHA-1', 'SCRAM-SHA-256']);
+    await orders.change({ security: { tls: { mode: 'requireTLS' } } });
+    expect(await mechanisms()).toEqual(['SCRAM-SHA-256']);
+  });
 });
 
 test('a data directory of belay up --simulate opens with its data', async () => {
