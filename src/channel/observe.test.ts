@@ -3,7 +3,6 @@ import { memberFacts } from '../../test/support/channel/facts.ts';
 import { makeTestCa } from '../../test/support/channel/pki.ts';
 import { noHandlers, startAgent, startControlPlane } from '../../test/support/channel/rig.ts';
 import type { AgentHandlers } from './clientOptions.ts';
-import { decodeAsk } from './protocol.ts';
 
 const REPORTED = memberFacts('s', { configVersion: 1 });
 
@@ -23,8 +22,4 @@ test('an observation comes from the agent, and a failed one is not replaced by t
   const fresh = memberFacts('s', { configVersion: 2 });
   expect(await observeWith(async () => fresh)).toMatchObject(fresh);
   await expect(observeWith(noHandlers.observe)).rejects.toThrow();
-});
-
-test('the last report of an agent that does not know the request counts once it has answered', async () => {
-  expect(await observeWith(async () => decodeAsk('unknown', {}) as never)).toMatchObject(REPORTED);
 });

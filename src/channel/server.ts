@@ -169,12 +169,7 @@ export class AgentServer implements Agents {
   };
 
   readonly observe: AgentCall<'observe'> = (ref) =>
-    this.#look(ref.host, { method: 'observe', serviceId: ref.serviceId }).then(readMemberFacts, (failure) => {
-      // An older agent refuses the request. The refusal proves that it is connected and its reports have arrived.
-      const report = asBelayError(failure).code === 'ProtocolError' ? this.member(ref) : null;
-      if (report === null) throw failure;
-      return report.facts;
-    });
+    this.#look(ref.host, { method: 'observe', serviceId: ref.serviceId }).then(readMemberFacts);
 
   readonly services: AgentCall<'services'> = async (host) =>
     readServices(await this.#look(host, { method: 'services' }));

@@ -8,7 +8,6 @@ import type { MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
 import { AgentMonitor } from '../../src/server/core/agentMonitor.ts';
 import { QueryReports } from '../../src/server/features/queries/reports.ts';
 import { systemClock } from '../../src/system/clock.ts';
-import { hostFacts } from './channel/facts.ts';
 import { type ExternalMember, ExternalSet, ROOT } from './external/replicaSet.ts';
 
 /** Like Belay's monitoring user, it may read but not write or kill. */
@@ -36,11 +35,6 @@ export class DiagnosedServer {
     this.client = client;
     this.diagnostics = this.#open();
     const monitor = new AgentMonitor({
-      host: () => ({
-        facts: hostFacts('h', { features: ['queries', 'indexAdvice'] }),
-        connected: true,
-        seenAt: 0,
-      }),
       monitor: (_, query) => answerMonitor(query, {} as never, [], () => ({ monitoring: this }) as never),
     });
     // The agent's history is all that the reports know.

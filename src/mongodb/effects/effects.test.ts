@@ -30,8 +30,9 @@ describe('what is asked of a database', () => {
       await s.run({ kind: 'upgrade', member: 'orders-1', version: '8.0.32-14' }, {}, { members });
     }
     const spared = { unlessPrimary: true };
-    expect(s.preconditions).toEqual([{}, spared, spared]);
-    expect(deployed).toEqual([{}, spared, spared]);
+    const serving = expect.objectContaining({ pid: 1 });
+    const expected = [{ serving }, { ...spared, serving }, expect.objectContaining(spared)];
+    expect([s.preconditions, deployed]).toEqual([expected, expected]);
 
     // An only member that was seen down is primary again as soon as it has started.
     const members = placed(s.desired).members.slice(0, 1);

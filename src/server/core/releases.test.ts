@@ -181,10 +181,8 @@ test('an agent is told once about the newest Percona releases that it does not k
     source: 'test',
   }));
   writeFileSync(file, dated('2030-01-01', { percona }));
-  report({ features: [] });
   await open(file);
-  expect(seen.told).toEqual([]);
-  report({ features: ['expectReleases'] });
+  report({});
   report({});
   expect(seen.told).toEqual([['8.0.41-18', '8.0.40-17']]);
 });

@@ -14,7 +14,6 @@ import { findBuild, resolveVersion } from '../../model/mongodb/catalog.ts';
 import { compareVersions, seriesOf } from '../../model/mongodb/series.ts';
 import type { KnownReleases } from '../../mongodb/effects/core/releases.ts';
 import type { HostFacts } from '../../protocol/facts.ts';
-import { supports } from '../../protocol/features.ts';
 import { atomicWriteFile } from '../../security/files.ts';
 import { catalogFailure, isInline, isWebUrl, readCatalogText } from './catalogFile.ts';
 
@@ -168,8 +167,7 @@ export class Releases implements KnownReleases {
   #tell(facts: HostFacts): void {
     const { name } = facts;
     const expected = this.#expected;
-    if (expected.length === 0 || this.#told.get(name) === expected || !supports(facts, 'expectReleases'))
-      return;
+    if (expected.length === 0 || this.#told.get(name) === expected) return;
     this.#told.set(name, expected);
     // The host's next report causes another attempt.
     this.#options.agents.expectReleases(name, expected).catch(() => this.#told.delete(name));

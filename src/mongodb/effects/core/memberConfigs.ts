@@ -2,7 +2,6 @@
 
 import type { Precondition } from '../../../channel/agents.ts';
 import { requiresClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
-import { lacks } from '../../../protocol/features.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { agentCredentialPhase } from '../../plan/core/activity/passwordRotation.ts';
 import { certificateNeed } from '../../plan/core/certificates/need.ts';
@@ -18,7 +17,7 @@ import { notConfirmed, outcomeOf, run, runAs } from './commands.ts';
 import type { MemberCertificate } from './credentials.ts';
 import type { Effect } from './effect.ts';
 import type { SystemUsername } from './systemUsers.ts';
-import { agentTooOld, done, factsOf, member, notPlaced, ref, type Work } from './work.ts';
+import { done, member, notPlaced, ref, type Work } from './work.ts';
 
 export type MemberSettings = Pick<MemberGoalConfig, 'tlsMode' | 'cacheGb' | 'userConfig' | 'limits' | 'hash'>;
 
@@ -39,12 +38,7 @@ export async function publish(
   const { desired, state, agents, credentials } = work;
   const target = member(work, name);
   const keys = own ? keysIn(own.hash) : keysOf(state);
-  const facts = factsOf(work, name);
-  if (keys.length > 1 && run === 'running' && lacks(facts, 'twoKeys'))
-    return agentTooOld(work, name, 'twoKeys');
   const mode = own ? assignedAuthMode({ activated: { configHash: own.hash } }) : clusterAuthModeOf(state);
-  if (mode !== 'keyFile' && run === 'running' && lacks(facts, 'x509Members'))
-    return agentTooOld(work, name, 'x509Members');
   const [{ certificate, settings, assigned }, keyFile, logins] = await Promise.all([
     nextCertificate(work, target),
     credentials.keyFile(state.uid, state.restore?.generation, keys),

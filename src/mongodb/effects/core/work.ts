@@ -8,7 +8,6 @@ import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import type { DataSource } from '../../../model/index.ts';
 import type { Platforms } from '../../../platforms/platform.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
-import { type Feature, supports, upgradeAdvice } from '../../../protocol/features.ts';
 import { servingProcessOf } from '../../../protocol/precondition.ts';
 import { isAdopting } from '../../plan/core/activity/adoption.ts';
 import type { Step, StepOf, StepResult } from '../../plan/core/decisions.ts';
@@ -71,10 +70,6 @@ export const failed = (code: string, message: string, retry: 'later' | 'never' =
 export const factsOf = ({ reading }: Work, name: string): MemberFacts | null | undefined =>
   reading.members.find((each) => each.name === name)?.facts;
 
-/** The step fails, and is tried again, until the member's agent has the feature. */
-export const agentTooOld = (work: Work, name: string, feature: Feature): Effect =>
-  failed('AgentTooOld', upgradeAdvice(member(work, name).host, feature));
-
 export function member(work: Pick<Work, 'state'>, name: string): MemberState {
   const found = memberOf(work.state, name);
   if (found === null) throw permanent('NotPlaced', `member ${name} does not exist`);
@@ -98,7 +93,7 @@ function primaryPrecondition(
 /** The process that the step's guard has seen serving. */
 export function seenProcess(work: Work, name: string): Pick<Precondition, 'serving'> {
   const facts = factsOf(work, name);
-  return facts && supports(facts, 'servingProcess') ? { serving: servingProcessOf(facts) } : {};
+  return facts ? { serving: servingProcessOf(facts) } : {};
 }
 
 export const restartPrecondition = (work: Work, target: MemberState): Precondition => ({

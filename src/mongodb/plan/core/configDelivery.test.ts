@@ -8,7 +8,7 @@ import { advance } from '../updateState.ts';
 import { memberOf, withMember } from './state.ts';
 import type { AssignedConfig, Desired, Observed, State } from './types.ts';
 
-const CONFIG = { operationProfiling: { slowOpThresholdMs: 50 } };
+const CONFIG = { net: { listenBacklog: 50 } };
 const UNKNOWN = { kind: 'unknown', code: 'Timeout', message: 'no answer' } as const;
 
 /** The first step of a change of configuration is on its way. */

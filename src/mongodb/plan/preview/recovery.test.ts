@@ -55,7 +55,7 @@ test('A13.2 a plan taken while a secondary could not log in yet has no step that
       ? { ...m, facts: { ...m.facts, database: { ...m.facts.database, authenticated: false } } }
       : m,
   );
-  const wanted = desired({ generation: 2, mongodConfig: { operationProfiling: { slowOpThresholdMs: 1 } } });
+  const wanted = desired({ generation: 2, mongodConfig: { net: { listenBacklog: 1 } } });
   const plan = preview({ ...read, members }, wanted, set.state, 0);
   expect(plan.steps.map((s) => `${s.verb} ${s.targets.join()}`)).toEqual([
     'reload orders-2',
@@ -72,7 +72,7 @@ test('A5.4 making the system users again in a plan leaves the primary who it was
   const wanted = desired({
     generation: 2,
     roles,
-    mongodConfig: { operationProfiling: { slowOpThresholdMs: 1 } },
+    mongodConfig: { net: { listenBacklog: 1 } },
   });
   const plan = preview(set.reading(), wanted, set.state, 0);
   expect(plan.steps.map((s) => s.targets.join())).toEqual([

@@ -68,7 +68,7 @@ test('STK-04 the plan of a corrected spec of routers ends without the old refusa
 });
 
 test('STK-04 A8.3 so it is while the balancer rests, which runs again in the end', () => {
-  const shard = { operationProfiling: { slowOpThresholdMs: 1 } };
+  const shard = { net: { listenBacklog: 1 } };
   const { router, observed: seen, state, at } = rejecting(shard);
   const told = detailedPreview(seen, wanted(3, { shard }), state, at + 600_000);
   expect([told.refusals, told.converges]).toEqual([[], true]);

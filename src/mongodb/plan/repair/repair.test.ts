@@ -285,7 +285,7 @@ test('certificates are renewed in their last week despite a lost peer, without t
   for (const { name, activated } of set.state.members)
     set.state = withMember(set.state, name, { activated: activated && { ...activated, certificate } });
   set.lose('db3');
-  set.desired = desired({ mongodConfig: { operationProfiling: { slowOpThresholdMs: 5 } } });
+  set.desired = desired({ mongodConfig: { net: { listenBacklog: 5 } } });
   expect(set.steps(5)).toEqual([]);
   set.now = 14 * DAY;
   expect(set.steps(5)).toEqual(['renewCertificate orders-0', 'renewCertificate orders-1']);

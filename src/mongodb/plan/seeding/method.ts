@@ -4,7 +4,6 @@ import { err, ok, type Result } from '../../../base/result.ts';
 import { type Bytes, formatBytes, GIB } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
 import { conflictsWith } from '../../../model/mongodb/collation.ts';
-import { supports, upgradeAdvice } from '../../../protocol/features.ts';
 import { isAdoptionAt } from '../core/activity/adoption.ts';
 import { icuOf } from '../core/collation.ts';
 import { setMembers } from '../core/damage.ts';
@@ -71,7 +70,6 @@ export function chooseMethod(input: PlannerInput, view: MemberView): SyncMethod 
   if (initialSync === 'Logical') return logical('spec.initialSync is Logical');
   if (isAdoptionAt(input.state, 'BackupsOnly', 'Moving')) return logical('Belay does not run the primary');
   if (input.state.restore?.active !== undefined) return logical('a restore is running');
-  if (!supports(view.facts, 'seeding')) return logical(upgradeAdvice(view.member.host, 'seeding'));
   const snapshots = goodBackups(input).filter(({ status }) => status.snapshot !== undefined);
   const backup = snapshots.findLast((each) => usableBytes(input, view, each).ok) ?? snapshots.at(-1);
   if (backup === undefined) return logical('the database has no usable snapshot');

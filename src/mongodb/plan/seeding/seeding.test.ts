@@ -129,11 +129,6 @@ describe('the method', () => {
     });
   });
 
-  test('is initial sync on a released agent', () => {
-    const { member } = new ScaleUp().through('publish').reports({ features: ['snapshots', 'recoveryJobs'] });
-    expect(member.initialSync?.reason).toContain('cannot fill a member from a snapshot');
-  });
-
   test("is initial sync if the primary's oplog begins after the snapshot", () => {
     const run = new ScaleUp().through('publish');
     run.primary(() => ({ oplogStart: 2 * MINUTE }));

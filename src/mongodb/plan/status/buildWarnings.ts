@@ -5,16 +5,14 @@ import { newestOfSeries } from '../../../model/mongodb/catalog.ts';
 import { UNKNOWN_ICU } from '../../../model/mongodb/collation.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { editSpec, manual } from '../../../model/remedies/remedy.ts';
-import { lacks } from '../../../protocol/features.ts';
 import { isAdopting } from '../core/activity/adoption.ts';
-import { dependsOnSource, icuOf } from '../core/collation.ts';
+import { icuOf } from '../core/collation.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem } from '../core/problems.ts';
 import { advisoryWarnings } from './advisories.ts';
 
 export const buildWarnings = (input: PlannerInput): readonly ProblemDraft[] => [
   ...mixedWarnings(input),
-  ...uncheckedWarnings(input),
   ...advisoryWarnings(input),
   ...debugWarnings(input),
 ];
@@ -53,30 +51,6 @@ function mixedWarnings({ state, observed }: PlannerInput): readonly ProblemDraft
       'MixedCollationVersions',
       `a new index or collection with a collation would stop members, because their builds differ: ${groups.join('; ')}`,
       manual('create no collation until all members run the same version from the same source'),
-    ),
-  ];
-}
-
-/** An older agent does not hold up a change of the version. */
-export function uncheckedWarnings({
-  all,
-  desired,
-}: Pick<PlannerInput, 'all' | 'desired'>): readonly ProblemDraft[] {
-  const names = all
-    .filter(
-      ({ member: { deployedVersion: from }, facts }) =>
-        from !== null &&
-        from !== desired.version &&
-        [from, desired.version].some(dependsOnSource) &&
-        lacks(facts, 'collations'),
-    )
-    .map(({ member }) => member.name);
-  if (names.length === 0) return [];
-  return [
-    problem(
-      'CollationsUnchecked',
-      `the agents of ${formatList(names)} are too old to check whether ${desired.version} can open the collations in the data`,
-      manual('upgrade these agents before changing spec.version'),
     ),
   ];
 }

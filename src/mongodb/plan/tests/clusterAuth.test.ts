@@ -125,10 +125,7 @@ test('TLS is disabled after X.509, and enabled before it', () => {
   set.end('x509');
 });
 
-test('no member restarts while an agent is too old, or other certificates would pass as members', () => {
-  const old = new Change();
-  old.features = [];
-  expect(old.toTheEnd()).toEqual(['blocked X509Unavailable']);
+test('no member restarts while other certificates would pass as members', () => {
   const set = new Change();
   const username = `CN=app,OU=apps,OU=${set.state.uid},O=Belay`;
   const user = { uid: 'u', name: 'app', username, db: '$external', roles: [], deleting: false };

@@ -56,14 +56,6 @@ test.each<[string, Parameters<typeof upgrade>, string]>([
   expect(act?.because ?? blocks[0]?.by ?? waits[0]?.on).toBe(reason);
 });
 
-test('older agents upgrade with a warning', () => {
-  const input = upgrade([]);
-  const observed = { ...input.observed, icu: {} };
-  const all = input.all.map((view) => ({ ...view, facts: view.facts && { ...view.facts, features: [] } }));
-  expect(plan(observed, input.desired, input.state, input.now).act?.because).toBe('VersionChanged');
-  expect(buildWarnings({ ...input, observed, all })).toMatchObject([{ code: 'CollationsUnchecked' }]);
-});
-
 test('members with different builds get a warning', () => {
   const input = upgrade([]);
   const members = input.state.members.map((member, i) =>

@@ -13,7 +13,7 @@ import { advance } from '../updateState.ts';
 
 const slow = (ms: number, generation = 2): Partial<Desired> => ({
   generation,
-  mongodConfig: { operationProfiling: { slowOpThresholdMs: ms } },
+  mongodConfig: { net: { listenBacklog: ms } },
 });
 const acts = (set: Play): readonly Step[] =>
   plan(set.reading(), set.desired, set.state, set.now).act?.steps ?? [];

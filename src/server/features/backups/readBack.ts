@@ -29,7 +29,6 @@ import {
 } from '../../../mongodb/plan/protection/backup/catalog/readBack.ts';
 import { timeOf } from '../../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import type { ReadBackProgress } from '../../../mongodb/plan/protection/backup/types.ts';
-import { supports } from '../../../protocol/features.ts';
 import type { ReadBackResult } from '../../../protocol/readBack.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { changeObject } from '../../objects/objects.ts';
@@ -198,10 +197,7 @@ export class ReadBackScheduler {
   ): Promise<ReadBackResult | null> {
     const { provider, secrets, agents } = this.#deps;
     const { uid, namespace } = database.metadata;
-    const hosts = storageHosts({ users: [database] }).filter((name) => {
-      const host = agents.host(name);
-      return host?.connected && supports(host.facts, 'readBack');
-    });
+    const hosts = storageHosts({ users: [database] }).filter((name) => agents.host(name)?.connected);
     if (hosts.length === 0) return null;
     const { storage, password } = await provider.storages.resolveRepository(namespace, name, prefix);
     const copies = keyFilesSecret(uid, name, prefix);

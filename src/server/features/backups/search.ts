@@ -25,7 +25,6 @@ import {
   reachOf,
   selectBackup,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
-import { limitation, supports } from '../../../protocol/features.ts';
 import { MAX_FOUND_WRITES, type SearchQuery, type SearchResult } from '../../../protocol/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { swapsOf } from '../../objects/scene.ts';
@@ -62,11 +61,7 @@ async function searchRange(
   } as const;
   const current = database !== null && storageNamesOf(database).includes(name) ? [database] : [];
   const preferred = storageHosts({ users: [...current, ...snapshots.map((each) => each.object)] });
-  const hosts = await storages.hostsFor(command, preferred);
-  const able = hosts.filter((host) => supports(agents.host(host)?.facts, 'oplogPositions'));
-  if (hosts.length > 0 && able.length === 0)
-    throw refused(limitation(hosts[0]!, 'oplogPositions'), 'upgrade it');
-  return succeeded(await storages.run(command, able.length > 0 ? able : preferred)).search!;
+  return succeeded(await storages.run(command, preferred)).search!;
 }
 
 interface Progress {

@@ -11,7 +11,7 @@ import {
 import { makeRng } from '../../../base/rng.ts';
 import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts';
 import type { MonitorQuery, Sample } from '../../../protocol/monitor.ts';
-import { BASIC_METRICS, gridOver, peaksOf, valuesOf } from '../../../protocol/peaks.ts';
+import { gridOver, peaksOf, valuesOf } from '../../../protocol/peaks.ts';
 import { copyStore } from '../../../store/copy.ts';
 import { dialectOf, openStore } from '../../../store/open.ts';
 import { DETAILS, readStored } from './blocks.ts';
@@ -135,18 +135,17 @@ describe.skipIf(postgresMissing())('PostgreSQL', () => {
 
 describe('the recorder', () => {
   /** One member whose connections count the minutes, in a fleet of this size. */
-  async function fleet(size: number, features = ['monitor', 'history', 'metricDetails']) {
+  async function fleet(size: number) {
     const opened = await open('sqlite::memory:');
     const { clock, store, metadata, start } = opened;
     const member = { name: 'orders-0', replicaSet: 'orders', hostName: 'db1', serviceId: 's' };
     const status = { members: [member, ...Array(size - 1).fill({})] };
-    const host = { connected: true, facts: { features } };
+    const host = { connected: true };
     const samples: Sample[] = [];
     const monitor = async (_: string, query: MonitorQuery) => {
       if (query.kind === 'sizes') return [[{ ageMillis: 0, largest: [{ name: 'shop', bytes: 1 }] }]];
       if (query.kind !== 'peaks') return samples;
-      const metrics = features.includes('metricDetails') ? query.metrics : BASIC_METRICS;
-      return Buffer.from(peaksOf(samples, query, 0, metrics).codes.buffer).toString('base64');
+      return Buffer.from(peaksOf(samples, query, 0, query.metrics).codes.buffer).toString('base64');
     };
     const leases = { fence: (): object | null => ({}) };
     const engine = { informer: { all: () => [{ metadata, status }] }, leases };
@@ -163,21 +162,14 @@ describe('the recorder', () => {
   }
   const counting = (length: number): number[] => Array.from({ length }, (_, i) => i + 1);
 
-  test.each([[['monitor', 'history', 'metricDetails']], [['monitor', 'history']], [['monitor']]])(
-    'stores every minute of an agent with %j',
-    async (features) => {
-      const { run, connections, store, series, start } = await fleet(1, features);
-      await run(5);
-      expect([await connections(6), store.metricWrites]).toEqual([[...counting(5), null], 5]);
-      const grid = gridOver(start, start, MINUTE);
-      const details = await readStored(store, series, grid, DETAILS);
-      const expected = features.includes('metricDetails') ? 1 : 0;
-      expect([details.size, (await readStoredSizes(store, series, grid)).length]).toEqual([
-        expected,
-        expected,
-      ]);
-    },
-  );
+  test('stores every minute', async () => {
+    const { run, connections, store, series, start } = await fleet(1);
+    await run(5);
+    expect([await connections(6), store.metricWrites]).toEqual([[...counting(5), null], 5]);
+    const grid = gridOver(start, start, MINUTE);
+    const details = await readStored(store, series, grid, DETAILS);
+    expect([details.size, (await readStoredSizes(store, series, grid)).length]).toEqual([1, 1]);
+  });
 
   test('writes twice an hour in a large fleet, and at once when a host is lost', async () => {
     const { run, connections, store, host, recorder } = await fleet(5000);

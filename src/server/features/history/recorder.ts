@@ -76,7 +76,7 @@ export class Recorder {
     for (const host of this.#hosts.values()) {
       if ((host.turn + tick) % TICKS_PER_MINUTE !== 0) continue;
       if ((host.turn + tick) % this.#period === 0) this.#due.add(host);
-      if (this.#due.has(host) || !this.#peaks.isCostly(host.name)) asked.push(this.#ask(host));
+      asked.push(this.#ask(host));
     }
     await Promise.all(asked);
     await this.#save();

@@ -4,7 +4,6 @@ import { randomUUID } from 'node:crypto';
 import { createServer, type Server, type Socket } from 'node:net';
 import { permanent } from '../../../base/error.ts';
 import type { Agents, MemberRef } from '../../../channel/agents.ts';
-import { lacks, limitation } from '../../../protocol/features.ts';
 import type { TunnelReply, TunnelRequest } from '../../../protocol/tunnel.ts';
 
 const MAX_CONNECTIONS = 12;
@@ -62,10 +61,9 @@ export class Bridge {
   }
 
   async #ask(host: string, request: TunnelRequest): Promise<TunnelReply> {
-    const outdated = lacks(this.#agents.host(host)?.facts, 'tunnel');
-    const reply = outdated ? undefined : await this.#agents.tunnel?.(host, request);
+    const reply = await this.#agents.tunnel?.(host, request);
     if (reply) return reply;
-    throw permanent('Unsupported', `${limitation(host, 'tunnel')}; upgrade Belay on that host`);
+    throw permanent('Unsupported', `the agent on ${host} does not relay connections`);
   }
 
   close(): void {

@@ -1,6 +1,5 @@
 import { text } from 'node:stream/consumers';
 import { expect, test, vi } from 'vitest';
-import { hostFacts } from '../../../../test/support/channel/facts.ts';
 import { ManualClock } from '../../../../test/support/engine/clock.ts';
 import { FILLING_DISK, pausedAndFailing, statusOf } from '../../../../test/support/plan/problems.ts';
 import { MINUTE } from '../../../base/units.ts';
@@ -142,18 +141,10 @@ test('label values are escaped', () => {
   expect(labels({ a: '"\\\n', b: '<b>' })).toBe('a="\\"\\\\\\n",b="<b>"');
 });
 
-test('queries per host are limited, and an older agent is named as the cause', async () => {
-  const monitor = new AgentMonitor({
-    host: (name) => ({
-      facts: hostFacts(name, { features: name === 'h' ? ['monitor'] : [] }),
-      connected: true,
-      seenAt: 0,
-    }),
-    monitor: async () => [],
-  });
+test('queries per host are limited', async () => {
+  const monitor = new AgentMonitor({ monitor: async () => [] });
   const code = (host: string) => monitor.ask(host, { kind: 'latest' }).catch((error) => error.code);
   expect((await Promise.all(Array.from({ length: 17 }, () => code('h')))).at(-1)).toBe('TooManyRequests');
-  expect(await code('old')).toBe('Unsupported');
 });
 
 test('the window and the size of a storage have series', async () => {

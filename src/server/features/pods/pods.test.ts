@@ -9,7 +9,6 @@ import { validate } from '../../../model/index.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
 import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import { Storages } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
-import { FEATURES } from '../../../protocol/features.ts';
 import { Pods } from './pods.ts';
 
 const site = new PodSite();
@@ -56,7 +55,7 @@ test('B2.2 certificate files are read only below their directory', async () => {
 test('S8 a pod reaches only the backup storages of its own database', async () => {
   const { host } = await connectedPod('storage');
   const { store, secrets, agents } = plane();
-  Object.assign(agents.host(host)!.facts, { features: FEATURES });
+  Object.assign(agents.host(host)!.facts, { simulated: false });
   const storages = new Storages(store, new UserSecrets(secrets), agents);
   const check = { kind: 'check', storage: { type: 'filesystem', path: site.tlsDir } } as const;
   await expect(storages.run(check, [])).rejects.toMatchObject({ code: 'AgentNotConnected' });

@@ -28,7 +28,7 @@ const restart = (members: readonly string[] = []) =>
   api.call('POST', '/api/v1/namespaces/default/operations?dryRun=plan', {
     body: { spec: { type: 'Restart', mongodbResourceRef: { name: 'orders' }, members } },
   });
-const CHANGE = { additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 5 } } };
+const CHANGE = { additionalMongodConfig: { net: { listenBacklog: 5 } } };
 
 test('C3.2 C6.4 a plan says which step waits for whose maintenance task, on which host and until when, and is refused by nobody', async () => {
   const { hostName: host } = (await api.call('GET', ORDERS)).body.status.members[2];

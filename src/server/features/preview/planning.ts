@@ -19,7 +19,6 @@ import { cutoverWarnings, withMigrationPreview } from '../../../mongodb/plan/pre
 import { type DetailedPreview, detailedPreview } from '../../../mongodb/plan/preview/preview.ts';
 import { monthlyDownloads } from '../../../mongodb/plan/protection/backup/catalog/readBackStatus.ts';
 import { conversionWarnings } from '../../../mongodb/plan/protection/backup/conversion.ts';
-import { uncheckedWarnings } from '../../../mongodb/plan/status/buildWarnings.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { asAdoptionWarning } from '../../objects/adoption.ts';
 import type { Applied } from '../../objects/objects.ts';
@@ -188,7 +187,6 @@ async function previewOf(
     warnings: [
       ...adoptionPlanWarnings({ observed, desired, state }),
       ...shardRemovalPlanWarnings(scene).map((message) => ({ path: 'spec.shardCount', message })),
-      ...uncheckedWarnings(scene).map(({ message }) => ({ path: 'spec.version', message })),
       ...patchNotices(scene).map((message) => ({ path: 'spec.maintenance.patches', message })),
       ...backupWarnings(scene),
       ...downloadWarnings(scene, object, current),

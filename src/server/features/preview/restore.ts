@@ -23,7 +23,6 @@ import { acceptRestore } from '../../../mongodb/plan/protection/restore/accept.t
 import { externalObstacle } from '../../../mongodb/plan/protection/restore/queue.ts';
 import type { AcceptedRestore } from '../../../mongodb/plan/protection/restore/types.ts';
 import { disruptionsOf } from '../../../mongodb/plan/steps.ts';
-import { supports } from '../../../protocol/features.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
@@ -51,10 +50,7 @@ async function measureOplog(
     to: time,
     ...(source.continuous && { continuous: true }),
   } as const;
-  const hosts = await storages.hostsFor(command, storageHosts({ users: [cluster] }));
-  const host = hosts.find((name) =>
-    supports(agents.host(name)?.facts, source.continuous ? 'oplogArchive' : 'measureOplog'),
-  );
+  const [host] = await storages.hostsFor(command, storageHosts({ users: [cluster] }));
   return host === undefined
     ? undefined
     : succeeded(await storages.runOn(host, command, MEASURE_LIMIT)).replayBytes;

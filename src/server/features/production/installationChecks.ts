@@ -6,7 +6,6 @@ import { formatCount, formatDuration, formatList, type Millis, SECOND } from '..
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
 import { compareSeries, DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
 import type { HostWarning } from '../../../protocol/facts.ts';
-import { lacks } from '../../../protocol/features.ts';
 import { listUserResources, managerOf } from '../../objects/managed.ts';
 import { isTested } from '../notifications/destinations.ts';
 import { needsIdentity } from '../state/folder.ts';
@@ -47,13 +46,12 @@ export function hosts(installation: Installation): Findings {
 
 export const clocks = (installation: Installation): Findings =>
   installation.hosts.flatMap((host) => {
-    const { facts, clockOffset } = host;
+    const { clockOffset } = host;
     const { name } = host.metadata;
-    const upgrade = facts && lacks(facts, 'clock') ? 'upgrade Belay and ' : '';
     return clockOffset === null
       ? {
           message: `${name} did not report its time`,
-          ...restartAgent(host, `${upgrade}restart the agent on that host`),
+          ...restartAgent(host, 'restart the agent on that host'),
         }
       : when(Math.abs(clockOffset) > MAX_CLOCK_OFFSET, {
           message: `${name} is ${formatDuration(Math.abs(clockOffset))} ${clockOffset > 0 ? 'ahead' : 'behind'}`,

@@ -45,7 +45,7 @@ export interface Placed {
 export interface Host extends StoredObject<'Host'> {
   /** Null unless the agent is connected. */
   readonly facts: HostReport['facts'] | null;
-  /** As the agent last reported. It is `service` if that is unknown, as for an older agent. */
+  /** As the agent last reported. It is `service` if that is unknown. */
   readonly startedBy: string;
   /** The least by which its clock is ahead of the control plane's. Null if the agent did not answer. */
   readonly clockOffset: Millis | null;

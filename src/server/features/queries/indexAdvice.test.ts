@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { hostFacts } from '../../../../test/support/channel/facts.ts';
 import { protocolError } from '../../../channel/wire.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { AccessPattern, IndexUsage, QueryShape } from '../../../protocol/queryStatistics.ts';
@@ -161,29 +160,27 @@ test('a use outlives its member, and an index in constant use is not written eac
   expect([(await rememberUse(store, 'uid', [replaced], 4000))(replaced), store.writes]).toEqual([1000, 1]);
 });
 
-test('an older agent and an unmanaged member are named as missing', async () => {
-  const monitor = new AgentMonitor({
-    host: () => ({ facts: hostFacts('db1'), connected: true, seenAt: 0 }),
-    monitor: () => Promise.reject(protocolError('invalid kind')),
-  });
+test('a member that does not answer and an unmanaged member are named as missing', async () => {
+  const monitor = new AgentMonitor({ monitor: () => Promise.reject(protocolError('invalid kind')) });
   const reports = new QueryReports(monitor, { now: () => 0, at: () => () => {} }, memoryStore());
   const members: MemberStatus[] = [{ name: 'orders-0', hostName: 'db1', serviceId: 's' }];
   const replicaSets = [{ unmanagedMembers: [{ host: 'db9:27017', arbiter: false }] }] as never;
   expect((await reports.slowQueries({ members, replicaSets }, { period: 0, limit: 1 })).missing).toEqual([
-    { member: 'orders-0', reason: expect.stringContaining('the agent on db1 cannot serve slow queries') },
+    { member: 'orders-0', reason: expect.stringContaining('invalid kind') },
     { member: 'db9:27017', reason: 'Belay does not manage it' },
   ]);
 });
 
-test("an older agent's slow queries are listed, without a suggestion that it cannot check", async () => {
+test('slow queries are listed without a suggestion if the estimate fails', async () => {
   const totals = { count: 1, totalMillis: 200, maxMillis: 200, examined: 5000, results: 1, durations: {} };
   const shapes = [
     { id: 'x', query: shape(ESR), latest: { at: 1, plan: 'COLLSCAN', inMemorySort: false }, totals },
   ];
   const monitor = new AgentMonitor({
-    host: () => ({ facts: hostFacts('db1', { features: ['queries'] }), connected: true, seenAt: 0 }),
-    monitor: async (_, { kind }) =>
-      kind === 'indexes' ? { indexes: [ID], next: null } : { shapes, dropped: 0, behind: false },
+    monitor: async (_, { kind }) => {
+      if (kind === 'indexEstimates') throw protocolError('db1 cannot estimate');
+      return kind === 'indexes' ? { indexes: [ID], next: null } : { shapes, dropped: 0, behind: false };
+    },
   });
   const reports = new QueryReports(monitor, { now: () => 0, at: () => () => {} }, memoryStore());
   const members: MemberStatus[] = [{ name: 'orders-0', hostName: 'db1', serviceId: 's' }];
@@ -195,11 +192,6 @@ test("an older agent's slow queries are listed, without a suggestion that it can
 
 test('a shard that still scans gets advice, although another has used the index since', async () => {
   const monitor = new AgentMonitor({
-    host: () => ({
-      facts: hostFacts('db1', { features: ['queries', 'indexAdvice'] }),
-      connected: true,
-      seenAt: 0,
-    }),
     monitor: async (host, { kind }) => {
       const scans = host === 'a';
       if (kind === 'indexes') return { indexes: scans ? [ID] : [ID, index(exact)], next: null };

@@ -6,7 +6,6 @@ import type { Agents } from '../../../channel/agents.ts';
 import type { Engine } from '../../../engine/engine.ts';
 import { isChangeOf } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { supports } from '../../../protocol/features.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { askIndexes, holdsData } from './members.ts';
@@ -35,9 +34,7 @@ export function collectIndexUse({ engine, store, agents, clock, log }: Deps): ()
     log.debug('cannot record the use of indexes', { error: asBelayError(failure).message });
 
   const collect = async (uid: string): Promise<void> => {
-    const members = (engine.informer.byUid(uid, 'MongoDB')?.status?.members ?? []).filter(
-      (member) => holdsData(member) && supports(agents.host(member.hostName ?? '')?.facts, 'indexAdvice'),
-    );
+    const members = (engine.informer.byUid(uid, 'MongoDB')?.status?.members ?? []).filter(holdsData);
     const indexes = (await askIndexes(monitor, members, null)).answers.flatMap(({ value }) => value);
     if (indexes.some(({ history }) => history?.usedAt) && engine.informer.byUid(uid, 'MongoDB') !== null)
       await rememberUse(store, uid, indexes, clock.now());

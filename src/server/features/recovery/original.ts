@@ -17,7 +17,6 @@ import { addressesIn } from '../../../mongodb/plan/protection/recovery/applicati
 import type { FoundMember } from '../../../mongodb/plan/protection/recovery/takeOver.ts';
 import { deletedSourceOf } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { parseDirectory } from '../../../protocol/backupDirectory.ts';
-import { supports } from '../../../protocol/features.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { LIST_LIMIT, withExisting } from '../backups/service.ts';
 import type { RecoverySource } from './source.ts';
@@ -78,10 +77,8 @@ async function answering(deps: Deps, addresses: readonly string[]): Promise<read
     const silent = await deps.agents.inspectExternal?.(host, request);
     return hosts.filter((address) => silent?.every((each) => each.host !== address));
   };
-  const probing = connectedHosts(deps).filter((host) =>
-    supports(deps.agents.host(host)?.facts, 'databaseRecords'),
-  );
-  return [...new Set((await Promise.all(probing.slice(0, PROBING_HOSTS).map(reachedFrom))).flat())];
+  const probing = connectedHosts(deps).slice(0, PROBING_HOSTS);
+  return [...new Set((await Promise.all(probing.map(reachedFrom))).flat())];
 }
 
 /** The signs that need no waiting. */

@@ -3,7 +3,6 @@
 import type { Clock } from '../../../../base/clock.ts';
 import type { Agents } from '../../../../channel/agents.ts';
 import type { OperationFacts } from '../../../../protocol/facts.ts';
-import { supports } from '../../../../protocol/features.ts';
 import { preflightsNeeded } from '../../../plan/changes/rollout/preflight.ts';
 import type { Desired, Observed, State } from '../../../plan/core/types.ts';
 import { OBSERVATION_LIMIT, within } from '../../core/within.ts';
@@ -17,8 +16,7 @@ export function readPreflights(
   return Promise.all(
     preflightsNeeded(state, desired).flatMap(({ host, inputs, ...scope }) => {
       const report = agents.host(host);
-      if (agents.preflight === undefined || !report?.connected || !supports(report.facts, 'preflight'))
-        return [];
+      if (agents.preflight === undefined || !report?.connected) return [];
       return within(clock, OBSERVATION_LIMIT, 'preflight', agents.preflight(host, inputs))
         .catch((): OperationFacts => ({ kind: 'unknown' }))
         .then((facts) => ({ member: inputs.member, host, facts, version: inputs.version, ...scope }));

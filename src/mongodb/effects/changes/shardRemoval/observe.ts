@@ -2,7 +2,6 @@ import type { Clock } from '../../../../base/clock.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Agents } from '../../../../channel/agents.ts';
-import { lacks, limitation } from '../../../../protocol/features.ts';
 import { drainFacts } from '../../../../protocol/shardRemoval.ts';
 import { leavingShards } from '../../../plan/core/activity/shardRemoval.ts';
 import type { MemberView } from '../../../plan/core/interpret.ts';
@@ -22,9 +21,6 @@ export async function observeDrain(
   preview: boolean,
 ): Promise<NonNullable<Observed['drain']>> {
   const { host, serviceId } = workingRouter(all)?.member ?? {};
-  // An older agent would restore a snapshot with the shard still draining.
-  const outdated = all.find(({ facts }) => lacks(facts, 'shardRemoval'))?.member;
-  if (outdated !== undefined) return { problem: limitation(outdated.host, 'shardRemoval'), outdated: true };
   if (!host || !serviceId || agents.monitor === undefined)
     return { problem: 'no router reaches the config servers' };
   const query = { kind: 'drain', serviceId, shards: leavingShards(cluster).map(({ name }) => name) } as const;

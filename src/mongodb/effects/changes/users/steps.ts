@@ -2,11 +2,10 @@ import { BelayError } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
-import { supports } from '../../../../protocol/features.ts';
 import type { ManagedUser } from '../../../../protocol/goalConfig.ts';
 import { dataAccessSecrets, isDataAccessUser } from '../../../plan/changes/users/dataAccess.ts';
 import { unprovenOf } from '../../../plan/changes/users/steps.ts';
-import type { AppliedUser, DesiredUser, UserStep } from '../../../plan/changes/users/types.ts';
+import type { DesiredUser, UserStep } from '../../../plan/changes/users/types.ts';
 import type { Step, StepOutcome } from '../../../plan/core/decisions.ts';
 import type { State } from '../../../plan/core/types.ts';
 import { outcomeOf } from '../../core/commands.ts';
@@ -14,7 +13,7 @@ import type { Effect } from '../../core/effect.ts';
 import { giveLogins } from '../../core/memberConfigs.ts';
 import { stagedPasswords, USER_FINALIZER } from '../../core/names.ts';
 import { USER_ADMIN } from '../../core/systemUsers.ts';
-import { agentTooOld, done, type EffectTable, factsOf, type Work } from '../../core/work.ts';
+import { done, type EffectTable, failed, type Work } from '../../core/work.ts';
 import { changeUsers, invalidateRouterCaches, reconcileSystemUsers, rotateUsers } from './systemUsers.ts';
 import type { UserObject } from './userObjects.ts';
 
@@ -43,15 +42,9 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
     throw new BelayError('UserPasswordMissing', `the password of ${username} is missing`);
   await holdUser(work, document.object);
   const options = optionsToSend(state, step.user);
-  const hasOptions = Object.keys(step.user.options ?? {}).length > 0;
-  // An older agent would ignore the options and create the user without its restrictions.
-  if (hasOptions && !supports(factsOf(work, step.via), 'userOptions'))
-    return agentTooOld(work, step.via, 'userOptions');
   const precomputed = document.spec.scramSecretKeyRef !== undefined && password !== null;
   const credential = precomputed ? { password: null, scramCredentials: password } : { password };
   const unproven = step.user.keepOther && db !== EXTERNAL_DB ? unprovenOf(state, step.user) : undefined;
-  if (unproven !== undefined && mayHarmOther(work, step.via, unproven))
-    return agentTooOld(work, step.via, 'keepOtherUsers');
   const user = { user: username, db, roles, options, ...credential, ...(unproven && { keepOther: true }) };
   const outcome = await writeUser(work, step.via, user);
   if (outcome.kind !== 'done') return { outcome };
@@ -62,10 +55,6 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
   const rows = former ? await userSecrets.formerRows(document.object, former.connectionSecret ?? null) : [];
   return { outcome, also: { secretPrefixesToDelete: rows } };
 }
-
-/** An older agent cannot tell whose a user is. It still creates users, unless another's is known or likely. */
-const mayHarmOther = (work: Work, via: string, { other }: NonNullable<AppliedUser['unproven']>): boolean =>
-  (other === true || work.state.adoption !== undefined) && !supports(factsOf(work, via), 'keepOtherUsers');
 
 async function applyDataAccessUser(
   work: Work,
@@ -87,9 +76,9 @@ async function writeUser(work: Work, via: string, user: ManagedUser): Promise<St
   const answer = await changeUsers(work, via, { users: [user] }, precomputed ? 'backup' : USER_ADMIN);
   if (answer.kind !== 'done') return withAdvice(outcomeOf(answer));
   const { created, credentialsStored } = answer.result;
-  if (!precomputed || credentialsStored === true)
-    return { kind: 'done', result: { userCreated: Array.isArray(created) && created.length > 0 } };
-  return agentTooOld(work, via, 'userOptions').outcome;
+  if (precomputed && credentialsStored !== true)
+    return failed('NotFound', `user ${user.user} was dropped before its credentials were stored`).outcome;
+  return { kind: 'done', result: { userCreated: Array.isArray(created) && created.length > 0 } };
 }
 
 /** Values that reset an option. Setting the password resets `mechanisms`. */
@@ -147,7 +136,7 @@ async function holdUser(work: Work, user: StoredObject): Promise<void> {
 async function dropUser(work: Work, step: Extract<Step, { kind: 'dropUser' }>): Promise<Effect> {
   const unproven = unprovenOf(work.state, step);
   const proof = unproven?.passwordRef ? await work.userSecrets.password(unproven.passwordRef) : null;
-  if (unproven !== undefined && (proof === null || mayHarmOther(work, step.via, unproven))) return done();
+  if (unproven !== undefined && proof === null) return done();
   const drop = [{ user: step.username, db: step.db, ...(proof && { ifPassword: proof }) }];
   const outcome = outcomeOf(await changeUsers(work, step.via, { drop }));
   if (outcome.kind !== 'done') return { outcome };

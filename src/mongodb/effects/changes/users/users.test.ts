@@ -60,26 +60,6 @@ test('B3.2 B3.3 URI-02 URI-04 a user is created and gets its connection string',
   await control.close();
 });
 
-test('a user with restrictions is not created through an agent that would ignore them', async () => {
-  const { clock, store, fleet, control, reason } = await ready();
-  const current = fleet.member.bind(fleet);
-  fleet.member = (ref) => {
-    const report = current(ref);
-    if (report === null) return null;
-    return { ...report, facts: { ...report.facts, features: [] } };
-  };
-  await create(
-    store,
-    'MongoDBUser',
-    'app',
-    appUser({ authenticationRestrictions: [{ clientSource: ['::1'] }] }),
-  );
-  await clock.advance(1 * SECOND);
-  expect(await reason('app')).toBe('AgentTooOld');
-  expect(fleet.users('orders-0')).not.toContain('admin.app');
-  await control.close();
-});
-
 test('URI-04 B3.3 a refused user gets no connection string and is retried while the database stays Ready', async () => {
   const { clock, store, fleet, control, status, reason } = await ready();
   const refusal = {
@@ -176,30 +156,6 @@ test('USR-10 a renamed user: the new name first, then the old one goes; the docu
   expect(fleet.users('orders-0')).not.toContain('admin.app');
   expect(seen.every((users) => users.includes('admin.app') || users.includes('admin.app2'))).toBe(true);
   expect(await status('app')).toMatchObject({ phase: 'Ready', username: 'app2' });
-  await control.close();
-});
-
-test("a user that is known to be another's is not changed or dropped through an older agent", async () => {
-  const { clock, store, fleet, control, reason } = await ready();
-  const own = { password: 'own', roles: [] };
-  fleet.meddle('orders-0', (users) => users.set('admin.app', own));
-  const exists = {
-    kind: 'refused',
-    code: 51003,
-    codeName: 'UserExists',
-    message: '',
-    class: 'permanent',
-  } as const;
-  fleet.hooks = { refuse: (command) => (command.kind === 'reconcileUsers' ? exists : null) };
-  await create(store, 'MongoDBUser', 'app', appUser());
-  await clock.advance(1 * SECOND);
-  fleet.hooks = {};
-  await clock.advance(11 * MINUTE);
-  expect(await reason('app')).toBe('AgentTooOld');
-  await store.update(userKey('app'), { delete: true });
-  await clock.advance(1 * SECOND);
-  expect(await store.get(userKey('app'))).toBeNull();
-  fleet.meddle('orders-0', (users) => expect(users.get('admin.app')).toEqual(own));
   await control.close();
 });
 

@@ -12,7 +12,6 @@ import type { TaskView } from '../../../../maintenance/service/ports.ts';
 import { isWatched } from '../../../../model/kinds/watch.ts';
 import type { ExternalAccess, ExternalMemberFacts, InspectRequest } from '../../../../protocol/external.ts';
 import type { DatabaseFacts } from '../../../../protocol/facts.ts';
-import { lacks, limitation } from '../../../../protocol/features.ts';
 import {
   isAdoptionAt,
   isBackupsOnly,
@@ -185,9 +184,6 @@ async function inspect(deps: Deps, cluster: Cluster, access: ExternalAccess): Pr
 }
 
 async function inspectFrom(deps: Deps, via: string, request: InspectRequest): Promise<ObservedAdoption> {
-  const feature = request.oplog ? 'externalOplog' : 'adoption';
-  if (lacks(deps.agents.host(via)?.facts, feature))
-    return { via, members: [], failure: { cause: 'oldAgent', message: limitation(via, feature) } };
   try {
     return { via, members: await ask(deps, via, request) };
   } catch (failure) {

@@ -4,13 +4,12 @@ import { EXTERNAL_DB } from '../../../../model/index.ts';
 import { issuedAttributes, mayPassAsMember } from '../../../../model/mongodb/clusterAuth.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { valueAt } from '../../../../model/schema/paths.ts';
-import { lacks, limitation } from '../../../../protocol/features.ts';
 import { certificateRejection } from '../../core/certificates/missing.ts';
 import { certificateNeed } from '../../core/certificates/need.ts';
 import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { hasUnacknowledgedConfig, type MemberView } from '../../core/interpret.ts';
-import { blocked, memberBlocked, type PlannerInput, wait } from '../../core/planner.ts';
+import { blocked, type PlannerInput, wait } from '../../core/planner.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 
@@ -72,15 +71,6 @@ export function x509Obstacle(input: PlannerInput): Decision | null {
 function memberObstacle(input: PlannerInput, { member, facts }: MemberView): Decision | null {
   const { state, observed, now } = input;
   const { name, activated } = member;
-  if (lacks(facts, 'x509Members')) {
-    const detail = limitation(member.host, 'x509Members');
-    const upgrade = manual(
-      member.process
-        ? 'set database.image of the Helm release to the current version'
-        : `upgrade Belay on host ${member.host}`,
-    );
-    return memberBlocked(name, 'X509Unavailable', detail, upgrade, KEEP_KEYFILE);
-  }
   const rejected = certificateRejection(input, member);
   if (rejected !== null || activated === null) return rejected;
   if (facts === null)

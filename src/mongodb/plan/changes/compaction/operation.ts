@@ -1,7 +1,6 @@
 /** The Compact operation: its rules, and how the reports of its jobs add up. */
 import { type Bytes, formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { type CompactionReport, INHERITED_JOB, NAMED_COLLECTIONS } from '../../../../protocol/compaction.ts';
-import { missingFeature } from '../../../../protocol/features.ts';
 import { isLost, REPORTED_WITHIN } from '../../core/agentJob.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
 import type { MemberView } from '../../core/interpret.ts';
@@ -41,7 +40,7 @@ export const COMPACT: OperationRule<'Compact', 'Compact'> = {
   afterAdoption: true,
   refuse: (input) => {
     const needed = dataMembers(input).find((view) => isRestartForbidden(view, input.all, input.desired));
-    if (needed === undefined) return missingFeature(dataMembers(input), 'compaction');
+    if (needed === undefined) return null;
     return `writes depend on ${needed.member.name}, which compaction can slow down; set spec.maintenance.interruption: Allowed, or add members`;
   },
   begin: (input, { spec: { collections = [] } }) => ({

@@ -4,7 +4,6 @@
  */
 
 import { equalValues } from '../../../../base/equal.ts';
-import { missingFeature } from '../../../../protocol/features.ts';
 import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig } from '../../core/interpret.ts';
 import { isImportedKey, keysIn, keysOf } from '../../core/keyIds.ts';
 import { unsettled } from '../../core/operations/busy.ts';
@@ -54,8 +53,7 @@ export const ROTATE_KEYFILE: OperationRule = {
       return 'the external members need the current key; finishing the adoption rotates it';
     if (input.desired.internalCluster === 'X509' && input.state.clusterAuth?.mode === 'x509')
       return 'the members authenticate with X.509 and accept no key; rotate their certificates instead';
-    // These agents would take the list of keys for one password.
-    return missingFeature(input.all, 'twoKeys') ?? restartRefusal(input, []);
+    return restartRefusal(input, []);
   },
   waitFor: (input) => {
     const { state, all } = input;

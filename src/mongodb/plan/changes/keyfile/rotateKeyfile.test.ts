@@ -4,7 +4,6 @@ import { Play } from '../../../../../test/support/plan/play.ts';
 import { configFingerprint } from '../../core/configInputs.ts';
 import { ADOPTION_KEYFILE, keysIn } from '../../core/keyIds.ts';
 import type { OperationRequest } from '../../core/operations/types.ts';
-import type { Observed } from '../../core/types.ts';
 import { operationRefusal } from '../../operations.ts';
 import { preview } from '../../preview/preview.ts';
 import { adoptRunningConfigs, markRestored } from '../../repair/restoredState.ts';
@@ -20,15 +19,6 @@ const REQUEST: OperationRequest = {
 
 class Rotation extends Play {
   override requests = [REQUEST];
-
-  override reading(): Observed {
-    const observed = super.reading();
-    const features = ['twoKeys'];
-    return {
-      ...observed,
-      members: observed.members.map((m) => ({ ...m, facts: m.facts && { ...m.facts, features } })),
-    };
-  }
 
   get keys(): readonly string[] {
     return this.state.members.map((m) => keysIn(m.activated?.configHash ?? '').join());
@@ -92,12 +82,8 @@ test.each([
   expect(set.state.ended).toMatchObject([{ state }]);
 });
 
-test('a rotation is refused for an only member and for older agents', () => {
+test('a rotation is refused for an only member', () => {
   expect(new Rotation(desired({}, 1)).refusal()).toContain('WouldInterrupt');
-  const old = new Play(desired());
-  old.requests = [REQUEST];
-  old.toTheEnd();
-  expect(old.state.ended).toMatchObject([{ state: 'Failed', message: expect.stringContaining('upgrade') }]);
 });
 
 test('an imported key stays until it is released', () => {

@@ -14,7 +14,7 @@ import { availabilityObstacle } from './availability.ts';
 
 const slow = (ms: number, generation = 2): Partial<Desired> => ({
   generation,
-  mongodConfig: { operationProfiling: { slowOpThresholdMs: ms } },
+  mongodConfig: { net: { listenBacklog: ms } },
 });
 
 /** What stands in the way of a plan, with its way out. */

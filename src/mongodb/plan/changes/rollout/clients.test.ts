@@ -6,7 +6,7 @@ import { plan } from '../../plan.ts';
 import { preview } from '../../preview/preview.ts';
 import { advance } from '../../updateState.ts';
 
-const CONFIG = { operationProfiling: { slowOpThresholdMs: 50 } };
+const CONFIG = { net: { listenBacklog: 50 } };
 
 /** Both secondaries have their configuration; the primary is next. */
 function primaryIsNext(): Play {

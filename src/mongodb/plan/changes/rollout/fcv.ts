@@ -104,7 +104,7 @@ function withoutEffect({ state, all, now }: PlannerInput, { work }: Running<'Rai
   if (work.told.length < MAX_ATTEMPTS || awaitsReport(work, now)) return RUNNING;
   const set = state.replicaSets.find(({ name }) => (fcvOf(all, name) ?? work.version) !== work.version);
   if (set === undefined) return RUNNING;
-  const message = `${set.name} still reports ${fcvOf(all, set.name)} after ${work.told.length} attempts to set ${work.version}; read its primary's mongod.log, upgrade any outdated agents, and run belay raise-fcv again`;
+  const message = `${set.name} still reports ${fcvOf(all, set.name)} after ${work.told.length} attempts to set ${work.version}; read its primary's mongod.log, and run belay raise-fcv again`;
   return ended('Failed', message);
 }
 

@@ -16,7 +16,7 @@ import { advance } from '../../updateState.ts';
 
 function changing(): Play {
   const play = new Play(desired());
-  play.desired = desired({ mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } }, generation: 2 });
+  play.desired = desired({ mongodConfig: { net: { listenBacklog: 50 } }, generation: 2 });
   return play;
 }
 function reporting(play: Play, index: number, facts: object, database: object = {}): Observed {

@@ -17,7 +17,7 @@ import { advance } from '../../updateState.ts';
 
 test('A7.3 A9.1 A8.2 S3 a changed configuration: secondaries from the highest index, then a hand-over, then the old primary', () => {
   const play = new Play(desired());
-  play.desired = desired({ mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } }, generation: 2 });
+  play.desired = desired({ mongodConfig: { net: { listenBacklog: 50 } }, generation: 2 });
   expect(play.toTheEnd()).toEqual([
     'reload orders-2',
     'reload orders-1',
@@ -60,7 +60,7 @@ test('A8.1 A9.1 S2 another binary and another configuration at once: each member
   for (const members of [3, 1]) {
     const old = desired({ version: '8.0.29-13', interruption: true }, members);
     const play = new Play(old);
-    const config = { operationProfiling: { slowOpThresholdMs: 50 } };
+    const config = { net: { listenBacklog: 50 } };
     play.desired = desired({ interruption: true, mongodConfig: config, generation: 2 }, members);
     const { steps, converges } = preview(play.reading(), play.desired, play.state, 0);
     expect(converges).toBe(true);

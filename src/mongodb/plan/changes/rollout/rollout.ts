@@ -1,7 +1,6 @@
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { upgradeStep } from '../../../../model/index.ts';
 import { compareVersions } from '../../../../model/mongodb/series.ts';
-import { supports } from '../../../../protocol/features.ts';
 import { failsOnPatch, isRevertingPatch } from '../../core/activity/patch.ts';
 import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
 import { servesOnlyBackups } from '../../core/backupMember.ts';
@@ -56,7 +55,6 @@ import {
   availabilityObstacle,
   hasNoElectablePeer,
   isIndispensable,
-  isRestartForbidden,
   noElectableSecondary,
   unhealthyText,
   wouldStopWrites,
@@ -78,9 +76,6 @@ import { versionObstacle } from './versionObstacle.ts';
 
 /** mongod closes its connections when its horizons change, which is no reason to restart it for a certificate. */
 const RECONNECT_GRACE: Millis = 10 * SECOND;
-
-/** How long a starting member may take to be reported as serving. */
-const START_GRACE: Millis = 30 * SECOND;
 
 /** `settings` is left to `planSettings`. */
 type Need = 'upgrade' | 'reload' | 'settings' | 'certificate' | null;
@@ -357,7 +352,7 @@ function stepDownOrRestart(
   if (unchecked !== null) return unchecked;
   // A member in progress skips the checks of `stepFor`, but it may be serving again.
   const isNeeded = isHealthy(view, members) && wouldStopWrites(input, view);
-  const obstacle = isNeeded ? availabilityObstacle(input, view, members) : awaitStart(input, view);
+  const obstacle = isNeeded ? availabilityObstacle(input, view, members) : null;
   if (obstacle !== null) return obstacle;
   if (stateOf(view) !== 'PRIMARY' || members.length === 1) return restart(input, view, lacks);
   // The spec allows the interruption, and no other member is electable.
@@ -366,22 +361,6 @@ function stepDownOrRestart(
   const held =
     backingOff(input, 'stepDown', view.member.replicaSet) ?? awaitDriverDiscovery(input, view, members);
   return held ?? stepDownAction(view.member, reasonOf(input, view.member));
-}
-
-/**
- * Delays a second restart of a member that writes depend on. Its report can be seconds old, so it may serve by now. Agents since
- * 0.7.0 check that themselves.
- */
-function awaitStart({ all, desired, now }: PlannerInput, view: MemberView): Decision | null {
-  const { name, stage } = view.member;
-  const process = view.facts?.process;
-  if (supports(view.facts, 'servingProcess')) return null;
-  if (process?.kind !== 'starting' && process?.kind !== 'running') return null;
-  if (stage !== 'reloading' || isDown(view) || !isRestartForbidden(view, all, desired)) return null;
-  // The start time comes from the host's clock, which may be far ahead.
-  if (Math.abs(now - process.since) >= START_GRACE) return null;
-  const detail = `${name} is starting; its next change is waiting for the result`;
-  return waitUntil('DisruptionInProgress', process.since + START_GRACE, detail, name);
 }
 
 /** The restart changes the member's binary or config. One that only loads a certificate must not be delayed. */

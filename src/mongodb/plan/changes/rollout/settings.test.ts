@@ -5,23 +5,15 @@ import type { Step, StepOutcome } from '../../core/decisions.ts';
 import type { OperationRequest } from '../../core/operations/types.ts';
 import type { Desired, Observed } from '../../core/types.ts';
 import { operationRefusal } from '../../operations.ts';
-import { preview } from '../../preview/preview.ts';
 import { applyOutcome, startStep } from '../../steps.ts';
 
-/** A replica set whose agents know the commands, except those listed in `older`. */
 class Current extends Play {
-  readonly older = new Set<string>();
   /** The next outcome of a command, by member. */
   readonly outcomes = new Map<string, StepOutcome>();
   preflights: NonNullable<Observed['preflights']> = [];
 
   override reading(): Observed {
-    const observed = super.reading();
-    const features = ['applySettings', 'switchover'];
-    const members = observed.members.map((m) =>
-      m.facts === null || this.older.has(m.name) ? m : { ...m, facts: { ...m.facts, features } },
-    );
-    return { ...observed, members, preflights: this.preflights };
+    return { ...super.reading(), preflights: this.preflights };
   }
 
   override perform(step: Step): void {
@@ -80,15 +72,6 @@ test.each<Partial<Desired>>([
   );
 });
 
-test('only the member with an older agent restarts, and the plan says why', () => {
-  const set = changed();
-  set.older.add('orders-2');
-  expect(preview(set.reading(), set.desired, set.state, set.now).steps.at(-1)?.detail).toContain(
-    'cannot change options without a restart',
-  );
-  expect(set.steps()).toEqual([...ALL.slice(1, 3), 'reload orders-2', 'converged']);
-});
-
 test('a member that cannot make the change while it runs is restarted', () => {
   const set = changed();
   set.outcomes.set('orders-2', failed('RestartRequired'));
@@ -142,7 +125,6 @@ test.each<[string, (set: Current) => unknown]>([
   ['priority 0', withRow(1, { priority: 0 })],
   ['no vote', withRow(1, { priority: 0, votes: 0 })],
   ['orders-0 has a higher priority', withRow(0, { priority: 2 })],
-  ['cannot carry out a switchover', (set) => set.older.add('orders-1')],
 ])('a switchover is refused: %s', (reason, prepare) => {
   const set = new Current(desired());
   prepare(set);

@@ -3,7 +3,6 @@
 import { flattenConfig, managedKey } from '../../../../model/mongodb/managedKeys.ts';
 import { type SettingsChange, settingsChange } from '../../../../model/mongodb/runtimeSettings.ts';
 import type { Loose } from '../../../../model/schema/paths.ts';
-import { limitation, supports } from '../../../../protocol/features.ts';
 import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../../protocol/settings.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { formatConfigHash, parseConfigHash, stable } from '../../core/configHash.ts';
@@ -43,15 +42,13 @@ const isOutdated = (state: State, member: MemberState): boolean =>
 export const settingsRetry = (state: State, { name }: MemberState): RetryState | null =>
   retryOf(state, 'applySettings', name);
 
-const supportsSettings = ({ observed }: MemberView): boolean => supports(observed?.facts, 'applySettings');
-
 const hasFailed = (view: MemberView): boolean => hasEnded(view) || view.facts?.configError != null;
 
 function isSettable({ state, desired }: Cluster, view: MemberView): boolean {
   const { member } = view;
   return (
     member.stage === 'active' &&
-    supportsSettings(view) &&
+    view.observed?.facts != null &&
     isOutdated(state, member) &&
     member.deployedVersion === desired.version &&
     pendingOf(state, member.name) === null &&
@@ -83,8 +80,7 @@ export function restartCause(state: State, view: MemberView): string {
   if (change === null || hasFailed(view)) return '';
   if (change.restart.length > 0)
     return `; ${change.restart.join(', ')} ${change.restart.length === 1 ? 'needs' : 'need'} a restart`;
-  if (retry?.code === RESTART_REQUIRED) return `; ${retry.message}`;
-  return supportsSettings(view) ? '' : `; ${limitation(view.member.host, 'applySettings')}`;
+  return retry?.code === RESTART_REQUIRED ? `; ${retry.message}` : '';
 }
 
 /** A failure counts only for the goal that caused it. */

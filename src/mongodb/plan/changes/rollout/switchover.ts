@@ -1,7 +1,6 @@
 /** Changes a replica set's primary on request: to a chosen member in a Switchover, or to any other for a maintenance task. */
 
 import { formatDuration, type Millis, SECOND } from '../../../../base/units.ts';
-import { supports, upgradeAdvice } from '../../../../protocol/features.ts';
 import { electableSecondary } from '../../core/availability/peers.ts';
 import { type Cluster, findView, viewsOfSet } from '../../core/cluster.ts';
 import { hasDamagedFiles } from '../../core/damage.ts';
@@ -51,8 +50,7 @@ function obstacle(cluster: Cluster, name: string): string | null {
   if (primary === view) return null;
   if (primary === null) return `${view.member.replicaSet} has no primary to step down`;
   const reason = configObstacle(view, members) ?? healthObstacle(cluster, view, members);
-  if (reason !== null) return `${name} cannot become primary: ${reason}`;
-  return supports(view.facts, 'switchover') ? null : upgradeAdvice(view.member.host, 'switchover');
+  return reason === null ? null : `${name} cannot become primary: ${reason}`;
 }
 
 function configObstacle(view: MemberView, members: readonly MemberView[]): string | null {

@@ -88,22 +88,3 @@ test('S1 L3 the config is resent only when the majority no longer needs the memb
   play.lose('db2', false);
   expect(play.pass()).toBe('reload orders-2');
 });
-
-test.each([
-  ['has just started', 5_000, {}, undefined],
-  ['has been starting for a long time', 60_000, {}, 'reload'],
-  ['has a clock that is an hour ahead', -3_600_000, {}, 'reload'],
-  ['may be interrupted', 5_000, { interruption: true }, 'reload'],
-])('S1 L1 a second change for an only member that %s', (_, age, change, expected) => {
-  const { play, withConfigApplied } = afterLostReply(1);
-  edit(play, { ...SECOND, ...change });
-  const applied = withConfigApplied();
-  const process = { kind: 'starting', pid: 1, since: play.now - age } as const;
-  const members = applied.members.map((each) => ({
-    ...each,
-    facts: each.facts && { ...each.facts, process, database: null },
-  }));
-  const observed = { ...applied, members };
-  const state = advance(play.state, play.desired, observed, play.now);
-  expect(plan(observed, play.desired, state, play.now).act?.steps[0]?.kind).toBe(expected);
-});

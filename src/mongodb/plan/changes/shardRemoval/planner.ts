@@ -56,9 +56,8 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
   const leaving = leavingShards(input);
   const [last] = leaving;
   if (last === undefined) return [];
-  const { facts, problem = 'waiting for a router', outdated } = observed.drain ?? {};
+  const { facts, problem = 'waiting for a router' } = observed.drain ?? {};
   const via = workingRouter(input.all)?.member.name;
-  if (outdated) return [cannotRemove(input, problem, manual('upgrade the agents of all members'))];
   if (facts === undefined || via === undefined)
     return [wait('ShardDraining', `the contents of ${leavingText(input)} are not known yet: ${problem}`)];
   const send = (

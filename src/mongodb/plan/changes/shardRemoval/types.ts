@@ -23,6 +23,4 @@ export interface ObservedDrain {
   readonly facts?: DrainFacts;
   /** Why there are no facts. */
   readonly problem?: string;
-  /** An agent needs an upgrade. */
-  readonly outdated?: true;
 }

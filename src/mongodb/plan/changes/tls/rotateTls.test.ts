@@ -140,7 +140,7 @@ test('A9.4 a refused upgrade does not let certificates run out', () => {
 test('S1 A9.4 a certificate brings nothing else along: with another configuration it would restart its member', () => {
   const set = play();
   given(set, 'A', 10 * DAY);
-  const mongodConfig = { operationProfiling: { slowOpThresholdMs: 50 } };
+  const mongodConfig = { net: { listenBacklog: 50 } };
   set.desired = desired({ version: '10.0.1-1', generation: 2, mongodConfig });
   expect(set.pass()).toMatch(/^blocked /);
   const step = { kind: 'rotateCertificate', member: 'orders-2', configVersion: 9 } as const;

@@ -169,7 +169,7 @@ test('S12 A2.7 A13.4 whatever step is lost or never done, every agent holds a pa
 test('A13.6 CRD-11 a rotation does not begin while a member waits for a change that only more members would allow', () => {
   const set = new Play(desired({}, 1));
   set.desired = desired(
-    { generation: 2, mongodConfig: { operationProfiling: { slowOpThresholdMs: 7 } }, interruption: false },
+    { generation: 2, mongodConfig: { net: { listenBacklog: 7 } }, interruption: false },
     1,
   );
   set.requests = [asked()];
@@ -177,7 +177,7 @@ test('A13.6 CRD-11 a rotation does not begin while a member waits for a change t
   set.state = advance(set.state, set.desired, set.reading(), set.now);
   expect(set.state.operation).toBeNull();
   const grown = desired(
-    { generation: 3, mongodConfig: { operationProfiling: { slowOpThresholdMs: 7 } }, interruption: false },
+    { generation: 3, mongodConfig: { net: { listenBacklog: 7 } }, interruption: false },
     3,
   );
   expect(advance(set.state, grown, set.reading(), set.now).members).toHaveLength(3);

@@ -69,7 +69,7 @@ export const hasBackupMember = (state: State): boolean =>
 
 export const REPLACE_FIELD = 'spec.backup.replacePbmConfig';
 
-/** PBM's configuration in the database is Belay's. Earlier releases, older agents and restores set it without a claim. */
+/** PBM's configuration in the database is Belay's. Earlier releases and restores set it without a claim. */
 export function ownsPbm({ adoption, backup }: State): boolean {
   if (adoption === undefined) return true;
   if (adoption.pbm !== undefined) return adoption.pbm === 'held';

@@ -136,16 +136,6 @@ function withProcess(model: Model, name: string): Model {
     configVersion,
     configError: null,
     enforced: { authenticationModes: true, resourceLimits: true },
-    // The member has started with its config, so its agent has the features that a config can need.
-    features: [
-      'resizeOplog',
-      'twoKeys',
-      'x509Members',
-      'seeding',
-      'oplogArchive',
-      'migration',
-      'backupsOnly',
-    ],
     process: { kind: 'running', pid: 1, since: model.observed.at, adopted: false },
     database: resumed ? initiatedDatabase(model, name, true) : { ...UNINITIATED, binaryVersion },
     certificate: null,

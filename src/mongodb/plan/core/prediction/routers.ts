@@ -53,7 +53,6 @@ export function startedRouter(
       clusterAuthMode: assignedAuthMode(member),
       router,
     },
-    features: ['twoKeys', 'x509Members'],
     certificate: null,
     volume: null,
   };

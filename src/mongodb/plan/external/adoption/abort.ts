@@ -46,7 +46,7 @@ export function abortNotes({ state, desired }: Cluster): readonly string[] {
       `the users and roles that you declared are kept, with the passwords and privileges that Belay gave them: ${formatList(accounts)}`,
     pbm === undefined &&
       ownsPbm(state) &&
-      "PBM keeps Belay's configuration, which an earlier release or an older agent set without saving the former one; if you had your own, set it again with pbm config",
+      "PBM keeps Belay's configuration, which an earlier release set without saving the former one; if you had your own, set it again with pbm config",
     record?.pbm !== undefined &&
       (pbm === undefined
         ? "PBM's configuration is unchanged; restart your pbm-agents, and check pbm status"

@@ -249,18 +249,13 @@ test('a member with a rotated key is stopped until a primary accepts the new one
   expect(db.step()).toMatchObject({ kind: 'reload', configVersion: 4 });
 });
 
-test('an upgrade by the owner, an old agent and another replica set are reported', () => {
+test('an upgrade by the owner and another replica set are reported', () => {
   const db = new BackedUp();
   db.owners = { binaryVersion: '8.3.7' };
   expect(db.blocks()).toEqual(['BackupMemberOutdated']);
   db.owners = { replicaSetId: 'id-2' };
   expect(db.plan().blocks).toMatchObject([
     { by: 'CannotAdopt', fix: expect.stringContaining('initiated again') },
-  ]);
-  db.owners = {};
-  db.agent = { features: ['twoKeys'] };
-  expect(db.plan().blocks).toMatchObject([
-    { by: 'CannotAdopt', detail: expect.stringContaining('cannot work under spec.adoption.backupsOnly') },
   ]);
 });
 

@@ -14,7 +14,6 @@ import { blocked, type PlannerInput, wait } from '../../core/planner.ts';
 import { configRow, isBeingReplaced, memberHost, replicaSetName, wantedMember } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { firstSafe, removal, update } from '../../lifecycle/membership/reconfiguration.ts';
-import { outdatedAgents } from './checks.ts';
 import { addMember, addUsers, awaitMember, names, reconfigure, run } from './commands.ts';
 import { isReady } from './moves.ts';
 import { differencesOf, withoutOwnersPrimary } from './ownerChanges.ts';
@@ -83,7 +82,7 @@ function joinMember(input: PlannerInput, set: SharedSet): Decision | null {
   if (wanted === null || host === null) return addMember(input, set, []);
   if (rowOf(set, host) === undefined) {
     const row: ConfigMember = configRow(member, wanted, host);
-    return hasJoined(state, member) || outdatedAgents(input).length > 0 ? null : addMember(input, set, [row]);
+    return hasJoined(state, member) ? null : addMember(input, set, [row]);
   }
   if (isReady(set, host) || hasPendingChange(input, member)) return null;
   // The ordinary planners report the health of a member that has synced, but they do not see the owner's heartbeats.

@@ -8,7 +8,6 @@ import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy
 import { isLoopback } from '../../../../model/schema/network.ts';
 import type { ExternalMemberFacts } from '../../../../protocol/external.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
-import { lacks, limitation } from '../../../../protocol/features.ts';
 import { enablesMechanism } from '../../changes/users/users.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { checkAvailability, majority, type SetMember } from '../../core/availability/check.ts';
@@ -92,7 +91,6 @@ export function withoutPrimary(input: PlannerInput): Block | Wait {
     return cannotAdopt(failure.message, storeKeyfile(input.desired));
   if (failure?.cause === 'secret' || failure?.cause === 'keyfile')
     return cannotAdopt(failure.message, manual('apply or correct that Secret'));
-  if (failure?.cause === 'oldAgent') return cannotAdopt(failure.message, manual('upgrade the agent'));
   if (failure !== undefined) return wait('AgentNotConnected', failure.message);
   if (members.length === 0) return waitUntil('ObservationStale', recheck(input), `inspecting ${name}`);
   const refusal = members.flatMap((member) => refusalOf(input, member) ?? [])[0];
@@ -118,15 +116,6 @@ export function withoutPrimary(input: PlannerInput): Block | Wait {
   );
 }
 
-/** Each new member gets the imported key and Belay's own, which an older agent would take for one password. */
-export function outdatedAgents({ all, desired }: PlannerInput): readonly Block[] {
-  const feature = desired.adoption?.backupsOnly ? 'backupsOnly' : 'twoKeys';
-  const hosts = all.filter(({ facts }) => lacks(facts, feature)).map(({ member }) => member.host);
-  return [...new Set(hosts)].map((host) =>
-    cannotAdopt(limitation(host, feature), manual('upgrade the agent'), ABORT),
-  );
-}
-
 /** What must pass before Belay first changes the replica set, and again before a backups-only adoption moves the votes. */
 export function checksOf(input: PlannerInput, set: SharedSet): readonly Decision[] {
   const { via = null, members = [] } = input.observed.adoption ?? {};
@@ -137,7 +126,6 @@ export function checksOf(input: PlannerInput, set: SharedSet): readonly Decision
     measuring,
     ...mismatches(set),
     endedBackups(set),
-    ...outdatedAgents(input),
     unreachableMember(input, set, via, members),
   ].filter((decision) => decision !== null);
 }

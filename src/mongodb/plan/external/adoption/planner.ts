@@ -4,7 +4,7 @@ import { planOplog } from '../../changes/rollout/oplog.ts';
 import { isAdoptionAt, isBackupsOnly } from '../../core/activity/adoption.ts';
 import { blocked, type Planner, verdict } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
-import { checksOf, outdatedAgents, withoutPrimary } from './checks.ts';
+import { checksOf, withoutPrimary } from './checks.ts';
 import { ownerChanges, withoutOwnersPrimary } from './ownerChanges.ts';
 import { sharedSetOf } from './sharedSet.ts';
 import { stopIfShutOut } from './shutOut.ts';
@@ -32,8 +32,7 @@ export const planAdoptionChecks: Planner = (input) => {
   const stops = set === null ? input.all.flatMap((view) => stopIfShutOut(input, view) ?? []) : [];
   if (stops.length > 0) return verdict([...stops, withoutOwnersPrimary(input)], true);
   // The member's own upgrade or restart may be the fix, so these blocks hide no planner.
-  if (desired.adoption?.backupsOnly || set === null)
-    return verdict([...ownerChanges(input), ...outdatedAgents(input)]);
+  if (desired.adoption?.backupsOnly || set === null) return verdict(ownerChanges(input));
   return verdict(checksOf(input, set), true);
 };
 

@@ -30,7 +30,7 @@ export interface AdoptionState {
   readonly dataBytes?: Bytes;
   /** Of the primary's build. */
   readonly icu?: number;
-  /** Of the primary, before the first change. Absent if an earlier release or an older agent inspected it. */
+  /** Of the primary, before the first change. Absent if an earlier release inspected it. */
   readonly record?: EffectiveSettings;
   /** The `w` of the default write concern before the first change, and the last one that Belay has sent. */
   readonly writeConcern?: {
@@ -49,7 +49,7 @@ export interface ObservedAdoption {
   readonly members: readonly ExternalMemberFacts[];
   /** Why no agent could inspect the replica set. */
   readonly failure?: {
-    readonly cause: 'secret' | 'keyfile' | 'agent' | 'oldAgent';
+    readonly cause: 'secret' | 'keyfile' | 'agent';
     readonly message: string;
   };
   /** By managed member that has yet to join: the members that its host cannot connect to. */

@@ -158,7 +158,7 @@ test('S1 S2 a member counts as a voter once its vote is sent, before an observat
   const play = new Play(desired());
   play.state = withMember(play.state, 'orders-2', { stage: 'syncing' });
   withRow(play, 2, { votes: 0, priority: 0 });
-  const changed = desired({ mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } }, generation: 2 });
+  const changed = desired({ mongodConfig: { net: { listenBacklog: 50 } }, generation: 2 });
   const members = play.config.members.map((row) => ({ ...row, votes: 1 as const, priority: 1 }));
   const step = reconfigTo(play, members);
   const publish = { kind: 'publish', member: 'orders-2', configVersion: 2 } as const;
@@ -178,7 +178,7 @@ test('S1 S2 a member counts as a voter once its vote is sent, before an observat
 });
 
 test('S2 no other member is changed while a voter has not applied its config', () => {
-  const play = new Play(desired({ mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } } }));
+  const play = new Play(desired({ mongodConfig: { net: { listenBacklog: 50 } } }));
   const want = desired({ generation: 2 });
   const state = advance(play.state, want, play.reading(), 1);
   const o = play.reading();
@@ -202,10 +202,7 @@ test('A6.4 L1 a leaving member that never joined is not restarted for a config c
   const play = new Play(desired());
   play.state = withMember(play.state, 'orders-2', { stage: 'removing' });
   without(play, 2);
-  const changed = desired(
-    { mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } }, generation: 2 },
-    2,
-  );
+  const changed = desired({ mongodConfig: { net: { listenBacklog: 50 } }, generation: 2 }, 2);
   const state = advance(play.state, changed, play.reading(), 1);
   const steps = plan(play.reading(), changed, state, 1).act?.steps ?? [];
   expect(steps).not.toContainEqual(expect.objectContaining({ kind: 'reload', member: 'orders-2' }));
@@ -243,7 +240,7 @@ test('A13.6 L1 a set without fault tolerance can grow while an operation waits f
   few.pass();
   expect(few.state.operation?.type).toBe('RotateUsers');
   // The only member is to be restarted before it may be given passwords, and cannot be.
-  const changed = { mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } }, generation: 2 };
+  const changed = { mongodConfig: { net: { listenBacklog: 50 } }, generation: 2 };
   few.desired = desired(changed, 1);
   for (let pass = 0; pass < 5; pass++) few.pass();
   expect(few.pass()).toBe('blocked WouldInterrupt');
@@ -300,7 +297,7 @@ test('S1 S13 no member is stopped or removed on an observation from before the l
   const taken = applyOutcome(startStep(state, step, 's1', 1), step, 's1', { kind: 'done', result: {} }, 2);
   const changed = {
     ...play.desired,
-    mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } },
+    mongodConfig: { net: { listenBacklog: 50 } },
     generation: 3,
   };
   const reload = { kind: 'reload', member: 'orders-1', configVersion: 2 } as const;
@@ -355,7 +352,7 @@ test('A13.6 L1 a restart does not wait for joining members, which may be waiting
   expect(guard(reload, view, play.desired, state, 1)).toBeNull();
   const waits = plan(
     view,
-    desired({ mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } }, generation: 2 }, 4),
+    desired({ mongodConfig: { net: { listenBacklog: 50 } }, generation: 2 }, 4),
     state,
     1,
   );

@@ -149,7 +149,7 @@ function changed(want: Desired, change: string): Desired {
     case 'scale down':
       return { ...next, members: members.slice(0, Math.max(1, members.length - 2)) };
     case 'config':
-      return { ...next, mongodConfig: { operationProfiling: { slowOpThresholdMs: 5 } } };
+      return { ...next, mongodConfig: { net: { listenBacklog: 5 } } };
     case 'version':
       return { ...next, version: '8.0.12-4' };
     case 'votes':

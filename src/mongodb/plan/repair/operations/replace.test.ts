@@ -270,7 +270,7 @@ test('A13.3 A13.7 a replacement abandoned in a suspension has no claim to the po
 test('A13.6 scaling and member settings wait for the end; a config change reaches the new member at once', () => {
   const set = play(replace('orders-1'));
   while (!set.pass().startsWith('orders-3 join'));
-  set.desired = desired({ generation: 2, mongodConfig: { operationProfiling: { slowOpThresholdMs: 1 } } }, 5);
+  set.desired = desired({ generation: 2, mongodConfig: { net: { listenBacklog: 1 } } }, 5);
   expect(set.pass()).toBe('publish orders-3');
   const lines = run(set);
   const [done, next] = [
@@ -285,7 +285,7 @@ test('A13.6 scaling and member settings wait for the end; a config change reache
 test('A13.3 S2 a member that is being replaced is not restarted for a change, unless that is cancelled', () => {
   const set = play(replace('orders-1'));
   while (!set.pass().startsWith('orders-3 join'));
-  set.desired = desired({ generation: 2, mongodConfig: { operationProfiling: { slowOpThresholdMs: 1 } } });
+  set.desired = desired({ generation: 2, mongodConfig: { net: { listenBacklog: 1 } } });
   expect(run(set).filter((line) => line === 'reload orders-1')).toEqual([]);
   expect(set.state.members.every((m) => m.activated?.configHash === set.state.goal?.hash)).toBe(true);
 

@@ -1,5 +1,4 @@
 import { formatBytes, formatList } from '../../../../base/units.ts';
-import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
 import { isAdoptionAt, isBackupsOnly, isTakingOver } from '../../core/activity/adoption.ts';
 import { syncPercent } from '../../core/activity/seeding.ts';
 import { findView } from '../../core/cluster.ts';
@@ -25,8 +24,6 @@ export const RESYNC: OperationRule<'Resync'> = {
   refuse: (input, { spec }) => {
     const view = findView(input, spec.member);
     if (view === undefined) return `member ${spec.member} does not exist`;
-    if (!isRouter(view.member) && lacks(view.facts, 'dataDirectories'))
-      return upgradeAdvice(view.member.host, 'dataDirectories');
     return rebuildRefusal(input, view) ?? (spec.discardData ? null : lackOfSpace(input, view));
   },
   waitFor: (input, { spec }) => rebuildObstacle(input, spec.member),

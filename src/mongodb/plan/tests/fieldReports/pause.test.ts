@@ -8,7 +8,7 @@ import { preview } from '../../preview/preview.ts';
 import { status } from '../../status/status.ts';
 import { guard } from '../../steps.ts';
 
-const CHANGED = { operationProfiling: { slowOpThresholdMs: 50 } };
+const CHANGED = { net: { listenBacklog: 50 } };
 
 /** A set with hosts enough for all its members. */
 class Roomy extends Play {

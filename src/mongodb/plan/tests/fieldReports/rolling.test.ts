@@ -23,7 +23,7 @@ class Rolling extends Play {
 
   constructor() {
     super(desired());
-    this.desired = desired({ mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } } });
+    this.desired = desired({ mongodConfig: { net: { listenBacklog: 50 } } });
   }
 
   override reading(): Observed {

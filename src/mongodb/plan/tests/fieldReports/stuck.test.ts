@@ -10,7 +10,7 @@ import { status } from '../../status/status.ts';
 import { disruptionsOf, startStep } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
 
-const CHANGED = { operationProfiling: { slowOpThresholdMs: 50 } };
+const CHANGED = { net: { listenBacklog: 50 } };
 const WRONG = { setParameter: { noSuchParameter: 1 } };
 
 /** A set one of whose members may lose what is on its host. */
