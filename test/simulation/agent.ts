@@ -41,16 +41,6 @@ import { certificateOf, type Startup, simulatedProcess } from './process.ts';
 import { isRouterQuiet, readRouter, runRouterCommand } from './routerCommands.ts';
 import { SeedJobs } from './seeding/jobs.ts';
 
-export const EXTENDED_FEATURES = [
-  'backups',
-  'snapshots',
-  'applySettings',
-  'resizeOplog',
-  'switchover',
-  'seeding',
-  'servingProcess',
-] as const;
-
 const SILENT: DatabaseFacts = { kind: 'unreachable', message: 'no answer within 4000 ms' };
 /** Changes within this time share a report. */
 const REPORT_DELAY: Millis = 10;
@@ -387,12 +377,8 @@ export class Agent {
       data: dataFacts(this.#machine, serviceId),
       enforced: { authenticationModes: true, resourceLimits: true },
       newestRun: this.#volumeOf({ serviceId })?.newestRun ?? null,
-      ...(backups && {
-        features: EXTENDED_FEATURES,
-        incarnation: this.session,
-        ...backups.facts,
-        ...seeds.facts,
-      }),
+      incarnation: this.session,
+      ...(backups && { ...backups.facts, ...seeds.facts }),
     });
   }
 

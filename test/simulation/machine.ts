@@ -7,7 +7,7 @@ import type { Rng } from '../../src/base/rng.ts';
 import { GIB } from '../../src/base/units.ts';
 import type { HostFacts, MemberFacts } from '../../src/protocol/facts.ts';
 import type { MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
-import { Agent, EXTENDED_FEATURES } from './agent.ts';
+import { Agent } from './agent.ts';
 import type { AgentHooks } from './agentHooks.ts';
 import type { DataDirectory } from './data.ts';
 import type { BackupRecord, Storage } from './extended/snapshots.ts';
@@ -48,7 +48,7 @@ export interface MachineOptions {
   readonly env: Environment;
   readonly rng: Rng;
   readonly hooks: AgentHooks;
-  /** With a storage, the agent has the features of an extended run. */
+  /** With a storage, the agent takes snapshots, as in an extended run. */
   readonly storage?: Storage | undefined;
 }
 
@@ -107,7 +107,6 @@ export class Machine {
       name: this.name,
       address: this.address,
       agentVersion: '0',
-      features: ['adoption', 'externalOplog', ...(this.storage ? EXTENDED_FEATURES : [])],
       os: 'linux',
       cpus: 8,
       // Memory is not simulated.

@@ -21,7 +21,6 @@ import type { Server } from './replicaSet.ts';
 import { after, inProcess, log, type Process, sleep, world } from './world.ts';
 
 const QUIESCE: Millis = 15 * SECOND;
-const FEATURES = ['backups', 'snapshots', 'oplogArchive', 'previousArchive', 'moreArchives'];
 
 const warn: Log['warn'] = (message, fields) => log(`${message} ${JSON.stringify(fields)}`);
 const LOG: Log = { ...quiet, warn, error: warn };
@@ -56,7 +55,7 @@ export class Host {
   get facts(): MemberFacts | null {
     if (this.agent === undefined) return null;
     const { name: incarnation, database, backups } = this.agent;
-    return { ...this.#healthy, features: FEATURES, incarnation, database, ...backups.facts };
+    return { ...this.#healthy, incarnation, database, ...backups.facts };
   }
 
   run(command: BackupCommand): CommandOutcome {

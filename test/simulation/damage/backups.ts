@@ -4,7 +4,6 @@ import { reached } from '../../../simulator/src/member/optime.ts';
 import { BelayError } from '../../../src/base/error.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { Agents, MemberRef } from '../../../src/channel/agents.ts';
-import { withImpliedFeatures } from '../../../src/channel/released/reports.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import type { BackupInfo } from '../../../src/protocol/backupInfo.ts';
 import {
@@ -44,6 +43,9 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'setWriteBlock',
   'clearPbmConfig',
   'dropData',
+  'restoreConfigSettings',
+  'restoreClusterSettings',
+  'checkRestore',
 ]);
 
 export class Backups {
@@ -60,11 +62,6 @@ export class Backups {
 
   #wrap(agents: Agents): Agents {
     const added: Partial<Agents> = {
-      hosts: () =>
-        agents
-          .hosts()
-          .map((host) => ({ ...host, facts: withImpliedFeatures({ ...host.facts, backups: 'supported' }) })),
-      host: (name) => added.hosts?.().find(({ facts }) => facts.name === name) ?? null,
       member: (ref) => {
         const [report, pbm] = [agents.member(ref), this.#facts(ref)];
         return report && pbm ? { ...report, facts: { ...report.facts, backup: pbm } } : report;
@@ -123,7 +120,10 @@ export class Backups {
     const machine = this.#sim.machines.get(ref.host);
     if (!isBackupCommand(command)) {
       const process = machine?.runs.get(ref.serviceId)?.process;
-      return (process?.kind === 'router' ? process.configPrimary() : process)?.writable ? done() : noServer();
+      const isServing = (process?.kind === 'router' ? process.configPrimary() : process)?.writable;
+      return isServing
+        ? { kind: 'done', result: { cluster: {}, differences: [], warnings: [] } }
+        : noServer();
     }
     if (machine?.diskFull) throw new BelayError('DiskFull', 'no space left on device');
     this.#accept(ref, command);

@@ -2,8 +2,7 @@
 
 import { BelayError } from '../../../src/base/error.ts';
 import type { Rng } from '../../../src/base/rng.ts';
-import type { AgentChange, Agents, HostReport, MemberRef } from '../../../src/channel/agents.ts';
-import { withImpliedFeatures } from '../../../src/channel/released/reports.ts';
+import type { AgentChange, Agents, MemberRef } from '../../../src/channel/agents.ts';
 import type { BackupFacts, BackupGoal, BackupJob, BackupJobReport } from '../../../src/protocol/backups.ts';
 import type { MemberFacts } from '../../../src/protocol/facts.ts';
 import type { CommandOutcome, MemberCommand } from '../../../src/protocol/goalConfig.ts';
@@ -84,17 +83,10 @@ export class PbmModel {
 
   #wrap(agents: Agents): Agents {
     this.#listeners = [];
-    const supported = (host: HostReport): HostReport => ({
-      ...host,
-      facts: withImpliedFeatures({ ...host.facts, backups: 'supported' }),
-    });
     const added: Partial<Agents> = {
-      hosts: () => agents.hosts().map(supported),
-      host: (name) => added.hosts?.().find(({ facts }) => facts.name === name) ?? null,
       member: (ref) => {
         const report = agents.member(ref);
-        const facts = report && { ...this.#withPbm(ref, report.facts), features: ['restoreChecks'] };
-        return facts && { ...report, facts: withImpliedFeatures(facts) };
+        return report && { ...report, facts: this.#withPbm(ref, report.facts) };
       },
       onChange: (listener) => {
         this.#listeners.push(listener);

@@ -21,6 +21,17 @@ interface Options {
   readonly changed: () => void;
 }
 
+/** The simulated snapshots are never damaged. */
+const PROVEN = {
+  kind: 'proof',
+  state: 'succeeded',
+  stage: 'finish',
+  message: '',
+  doneBytes: 0,
+  totalBytes: 0,
+  proof: { state: 'Proven', message: 'read it', downloadedBytes: 1 },
+} as const;
+
 export class SeedJobs {
   readonly #options: Options;
   /** They are lost with the agent. */
@@ -44,7 +55,10 @@ export class SeedJobs {
     const mongod = mongodOf(machine.runs.get(serviceId));
     switch (command.kind) {
       case 'startRecovery':
-        if (this.#reports.get(command.requestId)?.state !== 'running')
+        if (command.job.kind === 'proof') {
+          this.#reports.set(command.requestId, { requestId: command.requestId, ...PROVEN });
+          changed();
+        } else if (this.#reports.get(command.requestId)?.state !== 'running')
           this.#start(command.requestId, command.job as SeedJob);
         return done();
       case 'cancelRecovery':
