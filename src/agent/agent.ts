@@ -8,6 +8,7 @@ import { asBelayError, BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { Secret } from '../base/secret.ts';
 import { type Millis, SECOND } from '../base/units.ts';
+import { isDedicatedHost } from '../channel/dedicatedHosts.ts';
 import {
   type AgentConnection,
   type AgentHandlers,
@@ -76,7 +77,7 @@ export interface AgentOptions {
   readonly installer?: Installer | null;
   /** The agent closes them. Absent for the simulator, which has no backups. */
   readonly backupInstallers?: BackupInstallers | undefined;
-  /** Addresses members listen on when their config says "all"; absent: really all. */
+  /** Members listen on these addresses instead of those that their config asks for. */
   readonly bindIp?: readonly string[];
   /** Absent: this host opens no public routes. */
   readonly public?: PublicSettings;
@@ -385,6 +386,7 @@ class Agent implements LocalAgent {
       restic: () => this.#restic(),
       features: this.#features,
       bindIp: this.#options.bindIp ?? null,
+      ownsNetwork: isDedicatedHost(this.#options.name),
       sizedMember: this.#options.sizedMember,
       beforeStart: () => this.#routes.filterMemberPorts(),
       starved: () => this.#starvation.isStarved,

@@ -28,3 +28,14 @@ export const exposureFacts = object({
   }).nullable(),
 });
 export type ExposureFacts = z.output<typeof exposureFacts>;
+
+/** Where a member's process on a host listens, compared with its declared address. */
+export const listeningFacts = object({
+  /** The host's addresses on which it listens, although neither its address nor `--bind-ip` names them. */
+  undeclared: list(text),
+  /** The agent's `--bind-ip` is a wildcard. */
+  allByFlag: flag.exactOptional(),
+  /** Its declared address is on no interface, so it listens on these. */
+  instead: list(text).exactOptional(),
+});
+export type ListeningFacts = z.output<typeof listeningFacts>;

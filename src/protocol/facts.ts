@@ -9,7 +9,7 @@ import { backupFacts } from './backups.ts';
 import { compactionReport } from './compaction.ts';
 import { dataFacts } from './dataDirectory.ts';
 import { expiryFacts } from './expiry.ts';
-import { exposureFacts, type Horizons } from './exposure.ts';
+import { exposureFacts, type Horizons, listeningFacts } from './exposure.ts';
 import { damagedFile, MAX_DAMAGED_FILES, MAX_PRESERVED, preservedFiles } from './integrity.ts';
 import { migrationReport } from './migration.ts';
 import { recoveryReport } from './recovery.ts';
@@ -364,6 +364,8 @@ export const memberFacts = object({
   /** The agent's last job of a compaction. */
   compaction: compactionReport.exactOptional(),
   exposure: exposureFacts.exactOptional(),
+  /** Absent in pods, on Zerops, and without the feature `hostAddress`. */
+  listening: listeningFacts.exactOptional(),
   /** Absent if there is none, and for older agents. */
   stuckWork: stuckWorkFacts.exactOptional(),
   /** Spec fields in effect on the running process. Absent for older agents, which cannot resize an oplog either. */

@@ -90,6 +90,8 @@ const LIMITATIONS = {
   backupsOnly: 'work under spec.adoption.backupsOnly',
   /** Includes reporting its incarnation. */
   servingProcess: 'check that a member is as the plan saw it',
+  /** Includes reporting where they listen. */
+  hostAddress: "limit members to the host's address",
 } as const satisfies Record<string, Limitation>;
 
 export type Feature = keyof typeof LIMITATIONS;

@@ -57,7 +57,10 @@ const inputFields = {
   run: z.enum(['running', 'stopped']),
   hostname: text,
   port: number,
-  /** Addresses to listen on besides loopback; `*` for all. */
+  /**
+   * Addresses to listen on besides loopback. `*` leaves them to the agent's `--bind-ip`. Without that flag it stands for all addresses,
+   * or only for the member's address if that follows it. An agent without the feature `hostAddress` ignores what follows.
+   */
   bindIp: list(text),
   tlsMode: z.enum(TLS_MODES),
   /** Absent for keyFile. */

@@ -25,8 +25,10 @@ export interface MemberOptions {
   readonly installMongod: (version: string) => Promise<string>;
   readonly restic: () => Promise<ResticBuild>;
   readonly features: readonly Feature[];
-  /** What "all addresses" means on this host; null: all. */
+  /** The agent's `--bind-ip`, or null. */
   readonly bindIp: readonly string[] | null;
+  /** The member has a pod or runtime to itself, whose platform decides who reaches it. */
+  readonly ownsNetwork: boolean;
   readonly sizedMember?: SizedMember | undefined;
   /** The member's own group. It ends with the agent, or after the process has stopped for good. */
   readonly work: WorkGroup;

@@ -8,12 +8,14 @@ import { withSizedCache } from '../core/config/containerMemory.ts';
 import { checkGoalConfig, runOf } from '../core/config/rules.ts';
 import type { ServiceRecord } from '../core/host/inventory.ts';
 import type { Goal, RunPlan } from '../core/process/supervisor.ts';
+import type { MemberAddresses } from './addresses.ts';
 import type { MemberContext } from './context.ts';
 import type { MemberData } from './data.ts';
 import { volumeProblem, writeFiles } from './files.ts';
 
 interface MemberGoalOptions extends MemberContext {
   readonly data: MemberData;
+  readonly addresses: MemberAddresses;
   /** Whether the member is being removed. */
   readonly leaving: () => boolean;
   /** Why the data on the volume is not this member's, or null. */
@@ -100,18 +102,14 @@ export class MemberGoal {
         await this.#options.beforeStart();
         const executable = await executables.find(config.product, version);
         await this.#options.prepareData(config, executable);
+        // The addresses are not among the plan's inputs, so that reconfiguring the agents cannot restart a majority at once.
+        const addressed = await this.#options.addresses.applyTo(config, record.address);
         const problem = volumeProblem(inventory, record);
         if (problem !== null) throw problem;
-        const local = withSizedCache(this.#withHostAddresses(config), this.#options.sizedMember);
+        const local = withSizedCache(addressed, this.#options.sizedMember);
         writeFiles(paths, inventory, local, record, executable);
         return executable;
       },
     };
-  }
-
-  /** Applied at the next start, so that reconfiguring the agents cannot restart a majority at once. */
-  #withHostAddresses(config: MemberGoalConfig): MemberGoalConfig {
-    const { bindIp } = this.#options;
-    return bindIp && config.bindIp.includes('*') ? { ...config, bindIp } : config;
   }
 }

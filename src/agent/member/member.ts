@@ -17,6 +17,7 @@ import { ClientPool } from '../core/database/mongo.ts';
 import { withProbedPeers } from '../core/database/peers.ts';
 import { signal } from '../core/process/launch.ts';
 import { refuseIfPrimary } from '../features/commands/localRefusals.ts';
+import { MemberAddresses } from './addresses.ts';
 import { MemberCommands } from './commands.ts';
 import type { MemberContext, MemberOptions } from './context.ts';
 import { MemberData } from './data.ts';
@@ -36,6 +37,7 @@ export class Member {
   readonly #context: MemberContext;
   readonly #goal: MemberGoal;
   readonly #data: MemberData;
+  readonly #addresses: MemberAddresses;
   readonly #identity: DataIdentity;
   readonly #firstElection: FirstElection;
   /** The last config before a switch of data directories, whose credentials the process accepts. */
@@ -51,16 +53,21 @@ export class Member {
     this.#data = data;
     this.#firstElection = new FirstElection(context.clock, context.log);
     this.#identity = new DataIdentity({ ...context, data, refused: () => this.reload(false) });
+    this.#addresses = new MemberAddresses(context, () => this.process.supervisor.restart());
     this.#goal = new MemberGoal({
       ...context,
       data,
+      addresses: this.#addresses,
       leaving: () => this.process.supervisor.leaving,
       refusal: () => this.#identity.refusal,
       accepted: (config, previous, fresh) => this.#follow(config, previous, fresh),
       prepareData: (config, mongod) => this.#prepareData(config, mongod),
     });
     this.process = new MemberProcess(context, {
-      pidChanged: () => this.monitoring.processChanged(),
+      pidChanged: () => {
+        this.monitoring.processChanged();
+        this.#addresses.look();
+      },
       ended: () => this.monitoring.integrity.check(),
       applied: (config) => void this.features.certificate.refresh(config),
       answered: () => this.#answered(),
@@ -153,6 +160,7 @@ export class Member {
       incarnation: this.#incarnation,
       features: this.#context.features,
       ...this.#goal.facts,
+      ...this.#addresses.facts,
       ...backups.facts,
       ...expiry.facts,
       ...migration.facts,
@@ -176,7 +184,12 @@ export class Member {
 
   /** Resolves after the first observation of the database, or at once if no process runs. */
   async looked(): Promise<void> {
-    if (this.pid !== null) await Promise.all([this.process.observer.looked, this.monitoring.limits.looked]);
+    if (this.pid !== null)
+      await Promise.all([
+        this.process.observer.looked,
+        this.monitoring.limits.looked,
+        this.#addresses.looked,
+      ]);
     // A report without the compaction of a killed agent would release its lock.
     await this.features.compaction.looked;
   }
@@ -301,6 +314,7 @@ export class Member {
     const { database, changed, paths } = this.#context;
     const { volume, integrity, resources, stuckWork } = this.monitoring;
     void this.#identity.checkGeneration(database());
+    this.#addresses.look();
     volume.refresh();
     integrity.check();
     if (resources.refreshMemory()) changed();

@@ -53,6 +53,10 @@ export const BELAY_FIELDS = {
     applied('hosts of the members'),
     noEffect('set affinity or nodeSelector in the pod template'),
   ),
+  listenOn: row(
+    applied('[addresses that members listen on](security.md#listening-addresses)'),
+    noEffect('a member listens on the addresses of its pod'),
+  ),
   exposure: row(applied('[public routes](../tasks/expose.md)'), noEffect('use spec.externalAccess')),
   resources: row(
     applied('CPU and memory of each member'),

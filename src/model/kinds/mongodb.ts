@@ -138,6 +138,12 @@ const common = {
     })
     .prefault({})
     .describe('Data volume of each member.'),
+  listenOn: z
+    .enum(['HostAddress', 'AllAddresses'])
+    .optional()
+    .describe(
+      "Where members on hosts listen besides loopback, unless their agent has --bind-ip. A new database uses the host's address. If omitted, a database keeps its setting. A change restarts the members.",
+    ),
   exposure: exposureSchema
     .optional()
     .describe('External access to the database. If omitted, the database is private.'),

@@ -241,6 +241,7 @@ const OTHER_FAULTS = group({ source: 'List', category: 'Security', severity: 'wa
   SystemUserLockedOut: ['Belay cannot log in to repair the system users.', { source: 'ManagedSystemUsers', reason: 'CredentialRepairRequired' }],
   SystemUsersFailing: ['The creation or repair of the system users is retried.', { source: 'ManagedSystemUsers', reason: 'RepairRetrying' }],
   ListensPublicly: ['A member without a public route still listens on a public address.', { source: 'Exposed' }],
+  ListensOnAllAddresses: ["Members listen on more than their hosts' declared addresses.", { source: 'Warning', alert: 'UnsafeSetting', delay: 10 * MINUTE }],
   RouteUnavailable: ['A public route cannot be opened.', { source: 'Exposed', reason: 'ExposureUnavailable' }],
   ExposureDeferred: ['A change of spec.exposure waits for a maintenance window.', { source: 'Exposed', reason: 'MaintenanceWindow', severity: 'info' }],
 });

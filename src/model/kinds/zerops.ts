@@ -24,6 +24,11 @@ export function unsupportedOnZerops(spec: Loose): readonly Problem[] {
   const quantity = (path: string): string => (typeof at(path) === 'object' ? '' : String(at(path)));
   for (const path of PLACEMENT) refuse(at(path) !== undefined, path, CHOOSES);
   refuse(textAt(spec, 'placement', 'spread') === 'required', 'placement.spread', `required ${CHOOSES}`);
+  refuse(
+    at('listenOn') !== undefined,
+    'listenOn',
+    "is not supported on Zerops, where members listen in the project's network",
+  );
   refuse(spec['persistent'] === false, 'persistent', 'must be true on Zerops');
   refuse(Number(quantity('port')) > MAX_PORT, 'port', `must be at most ${MAX_PORT} on Zerops`);
   for (const prefix of COMPONENTS) {

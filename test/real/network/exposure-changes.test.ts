@@ -52,6 +52,7 @@ isolated('A10.1 exposure follows changes of hosts and members', import.meta.file
       type: 'ReplicaSet',
       members: 1,
       port: 27_017,
+      listenOn: 'AllAddresses',
       version: MONGODB,
       maintenance: { interruption: 'Allowed' },
     };

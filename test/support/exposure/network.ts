@@ -57,7 +57,7 @@ export function startWithPublicNetwork(): Promise<Stack> {
       `${publicIps(host)[0]} ${publicName(host)}\n${privateIps(host)[0]} ${host}.vpn.test\n`,
     );
   }
-  const args = ['--agent-listen', '0.0.0.0:7718', '--public-url', `https://${CONTROL}:7718`];
+  const args = ['--agent-listen', '[::]:7718', '--public-url', `https://${CONTROL}:7718`];
   return Stack.start({ agents: [], server: { args } });
 }
 

@@ -26,6 +26,7 @@ import type { PbmInventory } from '../../../src/protocol/pbm/contract.ts';
 import { desired, host, observed, running, seen } from './fixtures.ts';
 
 const FEATURES: readonly Feature[] = [
+  'hostAddress',
   'resizeOplog',
   'applySettings',
   'storageMarker',

@@ -1,7 +1,7 @@
 /** Specs, states and observations for the planner's tests. */
 
 import { DAY } from '../../../src/base/units.ts';
-import { configFingerprint, goalOf } from '../../../src/mongodb/plan/core/configInputs.ts';
+import { goalOf } from '../../../src/mongodb/plan/core/configInputs.ts';
 import type { OperationRequest } from '../../../src/mongodb/plan/core/operations/types.ts';
 import { UNINITIATED } from '../../../src/mongodb/plan/core/prediction/routers.ts';
 import { initialState } from '../../../src/mongodb/plan/core/state.ts';
@@ -86,10 +86,11 @@ export const observed = (change: Partial<Observed> = {}): Observed => ({
 /** A state in which every member is placed, deployed and has its config. */
 export function placed(want: Desired, change: Partial<MemberState> = {}): State {
   const state = initialState(want);
+  const goal = goalOf(state, want);
   return {
     ...state,
     credentialsReady: true,
-    goal: goalOf(state, want),
+    goal,
     members: state.members.map((m, i) => ({
       ...m,
       stage: 'healthy' as const,
@@ -102,7 +103,7 @@ export function placed(want: Desired, change: Partial<MemberState> = {}): State 
       activated: {
         configVersion: 1,
         tlsMode: want.tlsMode,
-        configHash: configFingerprint(want),
+        configHash: goal.hash,
         cacheGb: 0.25,
         certificate: null,
         restartToken: null,
@@ -138,6 +139,7 @@ export const facts = (
   serviceId: member.serviceId ?? '',
   configVersion: 1,
   configError: null,
+  features: ['hostAddress'],
   process: { kind: 'running', pid: 1, since: -DAY, adopted: false },
   database: { ...blank, ...database },
   certificate: null,

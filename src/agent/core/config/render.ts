@@ -106,12 +106,16 @@ function common(inputs: ConfigInputs, paths: ServicePaths): Tree {
 }
 
 /** The agent and the localhost exception need loopback; the wildcard address includes it. */
-function bindAddresses(addresses: readonly string[]): string {
+export function bindAddresses(addresses: readonly string[]): string {
   if (addresses.includes('*')) return '0.0.0.0';
   if (addresses.includes('0.0.0.0'))
     return ['0.0.0.0', ...addresses.filter((address) => address.includes(':'))].join(',');
   return [...new Set(['127.0.0.1', ...addresses.filter((address) => address !== 'localhost')])].join(',');
 }
+
+/** The addresses in a file that `renderConfig` wrote. */
+export const boundAddresses = (file: string | null): readonly string[] =>
+  /^ {2}bindIp: ["']?([^\s"']+)/m.exec(file ?? '')?.[1]?.split(',') ?? [];
 
 /** Without TLS the server refuses TLS files, so only the mode is given. */
 function tls(inputs: ConfigInputs, paths: ServicePaths): Tree {

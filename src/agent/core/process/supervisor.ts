@@ -274,6 +274,13 @@ export class Supervisor {
     void this.converge();
   }
 
+  /** Starts the process again with the same goal. */
+  restart(): void {
+    if (!this.#run || this.#stopping) return;
+    this.#run = { ...this.#run, inputs: '', confirmed: false };
+    void this.converge();
+  }
+
   /** The database answered: the process is up with its config. */
   confirm(): void {
     const run = this.#run;

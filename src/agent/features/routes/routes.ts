@@ -9,6 +9,7 @@ import type { MemberItem } from '../../../channel/index.ts';
 import type { ExposureFacts } from '../../../protocol/exposure.ts';
 import type { HostFacts, HostWarning, MemberFacts } from '../../../protocol/facts.ts';
 import { readText } from '../../../system/files.ts';
+import { boundAddresses } from '../../core/config/render.ts';
 import type { Inventory, ServiceRecord } from '../../core/host/inventory.ts';
 import type { Layout } from '../../core/layout.ts';
 import { type Forward, NftTable } from './nftables.ts';
@@ -188,8 +189,7 @@ export class Routes {
     needed: Needed,
     filtering: boolean,
   ): Promise<ExposureFacts> {
-    const config = readText(this.#options.layout.service(service.id).config) ?? '';
-    const bound = /^ {2}bindIp: ["']?([^\s"']+)/m.exec(config)?.[1]?.split(',') ?? [];
+    const bound = boundAddresses(readText(this.#options.layout.service(service.id).config));
     const listensPublicly = !filtering && bound.some((ip) => isWildcard(ip) || settings.ips.includes(ip));
     const reservation = this.#reservations.of(service.id);
     if (reservation === undefined) return { listensPublicly, route: null };

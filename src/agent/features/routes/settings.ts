@@ -26,7 +26,7 @@ export interface NetworkFlags {
 export const familyOf = (address: string): 'ipv4' | 'ipv6' => (address.includes(':') ? 'ipv6' : 'ipv4');
 export const isLoopbackIp = (ip: string): boolean => ip.startsWith('127.') || ip === '::1';
 
-const canonical = (address: string): string =>
+export const canonical = (address: string): string =>
   new SocketAddress({ address, family: familyOf(address) }).address;
 
 /** The ranges of the address family of `ip`. An IPv6 range never admits an IPv4 client. */

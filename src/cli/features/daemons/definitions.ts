@@ -34,7 +34,7 @@ const withNetworkFlags = (command: CliCommand): CliCommand =>
   command
     .option(
       '--bind-ip <ip...>',
-      'private addresses that members listen on from their next start (default: all IPv4 addresses)',
+      'private addresses that members listen on from their next start (default: that of --address)',
     )
     .option('--public-ip <ip...>', 'local addresses for the public routes of exposed databases')
     .option(

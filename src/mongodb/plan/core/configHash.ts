@@ -14,6 +14,8 @@ export interface HashedConfig {
   readonly keys?: readonly string[] | undefined;
   /** Absent for keyFile. */
   readonly clusterAuthMode?: ClusterAuthMode | undefined;
+  /** Absent for all addresses. */
+  readonly listenOn?: 'HostAddress' | undefined;
   readonly tlsMode: TlsMode;
   /** The mongod options. */
   readonly config: Loose;

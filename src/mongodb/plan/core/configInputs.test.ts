@@ -61,13 +61,13 @@ test('STK-11 before the set is initiated the spec’s mode is reached at once', 
   );
 });
 
-test('a member on localhost listens on loopback only, any other on all addresses', () => {
+test("a member on localhost listens on loopback only, any other also on its host's address", () => {
   const d = desired();
   const bound = (address: string): readonly string[] => {
     const state = withMember(placed(d), 'orders-0', { address });
     return configInputs(state, d, state.members[0]!, 1).bindIp;
   };
-  expect([bound('localhost'), bound('db1.example.org')]).toEqual([[], ['*']]);
+  expect([bound('localhost'), bound('db1.example.org')]).toEqual([[], ['*', 'db1.example.org']]);
 });
 
 test('A8.1 a config names the binary its member has, not the one it is to get', () => {

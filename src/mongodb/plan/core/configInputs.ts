@@ -1,6 +1,7 @@
 /** Builds a member's config, without secrets, and the fingerprints that detect changes to it. */
 
 import { TLS_MODES, type TlsMode } from '../../../model/index.ts';
+import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { cacheGb } from '../../../model/mongodb/cacheSize.ts';
 import type { ClusterAuthMode } from '../../../model/mongodb/clusterAuth.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
@@ -28,8 +29,10 @@ export function configFingerprint(
   keys: readonly string[] = keysOf({}),
   configServers?: string,
   clusterAuthMode: ClusterAuthMode = 'keyFile',
+  confined = false,
 ): string {
   return formatConfigHash({
+    listenOn: confined ? 'HostAddress' : undefined,
     ...authModeField(clusterAuthMode),
     keys: fingerprintKeys(keys),
     tlsMode: desired.tlsMode,
@@ -59,7 +62,7 @@ export function nextTlsMode(current: readonly TlsMode[], wanted: TlsMode): TlsMo
  * may need reverting (`stuck`).
  */
 export function goalOf(
-  state: Pick<State, 'members' | 'replicaSets' | 'keyfile' | 'clusterAuth' | 'adoption'>,
+  state: Pick<State, 'members' | 'replicaSets' | 'keyfile' | 'clusterAuth' | 'adoption' | 'goal'>,
   desired: Desired,
   stuck = false,
   settling = false,
@@ -75,9 +78,11 @@ export function goalOf(
   const wanted = state.clusterAuth && desired.tlsMode !== 'requireTLS' ? 'preferTLS' : desired.tlsMode;
   const tlsMode =
     underWay && together && !stuck && current[0] !== undefined ? current[0] : nextTlsMode(current, wanted);
-  const phase = { tlsMode, keys: keysOf(state), clusterAuthMode: clusterAuthModeOf(state) };
+  const confined = isConfined(state, desired);
+  const phase = { tlsMode, keys: keysOf(state), clusterAuthMode: clusterAuthModeOf(state), confined };
   return {
     tlsMode,
+    ...(confined && { confined }),
     hash: hashOf(desired, { role: 'replicaSet' }, phase),
     ...(desired.sharded === null
       ? {}
@@ -85,11 +90,19 @@ export function goalOf(
   };
 }
 
+/** Without `spec.listenOn`, a database keeps its setting, so that applying an earlier document cuts off no client. */
+function isConfined({ goal, members }: Pick<State, 'goal' | 'members'>, desired: Desired): boolean {
+  if (capabilitiesOf(desired).schedulesMembers) return false;
+  if (desired.listenOn !== undefined) return desired.listenOn === 'HostAddress';
+  return goal === null ? members.every(({ activated }) => activated === null) : goal.confined === true;
+}
+
 /** The settings that change in several rollouts, so that any two members can always connect. */
 interface Phase {
   readonly tlsMode: TlsMode;
   readonly keys: readonly string[];
   readonly clusterAuthMode: ClusterAuthMode;
+  readonly confined: boolean;
 }
 
 /** The routers' fingerprint includes the list of config servers. */
@@ -118,12 +131,12 @@ function shardHashes(desired: Desired, phase: Phase): Pick<Goal, 'shards'> {
 function hashOf(
   desired: Desired,
   of: ComponentKey,
-  { tlsMode, keys, clusterAuthMode }: Phase,
+  { tlsMode, keys, clusterAuthMode, confined }: Phase,
   configServers?: string,
 ): string {
   const known = hashes.get(desired) ?? new Map<string, string>();
   hashes.set(desired, known);
-  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode} ${keys} ${clusterAuthMode} ${configServers}`;
+  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode} ${keys} ${clusterAuthMode} ${confined} ${configServers}`;
   const there = known.get(key);
   if (there !== undefined) return there;
   const { mongodConfig, memoryBytes, cpus } = componentOf(desired, of) ?? desired;
@@ -132,6 +145,7 @@ function hashOf(
     keys,
     configServers,
     clusterAuthMode,
+    confined,
   );
   known.set(key, hash);
   return hash;
@@ -190,6 +204,11 @@ export function restartToken(state: Pick<State, 'operation'>, member: MemberStat
   return member?.activated?.restartToken ?? null;
 }
 
+function bindIpOf({ confined }: Goal, { address }: MemberState): readonly string[] {
+  if (address === null || address === 'localhost') return [];
+  return confined ? ['*', address] : ['*'];
+}
+
 /** A member's config without secrets. The member must have been placed. */
 export function configInputs(
   state: State,
@@ -214,7 +233,7 @@ export function configInputs(
     run: 'running',
     hostname: serviceHostname(desired, member.name),
     port: member.port ?? 0,
-    bindIp: member.address === null || member.address === 'localhost' ? [] : ['*'],
+    bindIp: bindIpOf(goal, member),
     tlsMode: goal.tlsMode,
     ...authModeField(clusterAuthModeOf(state)),
     cacheGb: cacheGb(component),

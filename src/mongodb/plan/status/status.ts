@@ -45,6 +45,7 @@ import { advisoryStatus } from './advisories.ts';
 import { blockedCondition, blocksStatus, urgentProblems } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';
 import { crashLoopProblems } from './crashLoops.ts';
+import { listeningProblems } from './listening.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { newerVersionStatus } from './newerVersion.ts';
 import { operationSummaries } from './operationSummary.ts';
@@ -180,6 +181,7 @@ const featureReports = (input: StatusInput & PlannerInput): readonly Report[] =>
   ...backupReports(input),
   ...proofProblems(input),
   ...exposureReports(input),
+  ...listeningProblems(input),
   ...migrationReports(input),
   ...statusWarnings(input),
 ];

@@ -176,7 +176,9 @@ test('a restore starts the members with a keyfile if one is unreachable or does 
   cut.lose('db2');
   for (const state of [tracked(slow, 60_000), tracked(cut)]) {
     expect(state.clusterAuth).toEqual({ mode: 'keyFile', from: 'keyFile' });
-    expect(state.members.map((m) => m.activated?.configHash)).toEqual(Array(3).fill(configFingerprint(X509)));
+    expect(state.members.map((m) => m.activated?.configHash)).toEqual(
+      Array(3).fill(configFingerprint(X509, undefined, undefined, 'keyFile', true)),
+    );
   }
 });
 

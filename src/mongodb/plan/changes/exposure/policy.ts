@@ -85,6 +85,7 @@ export function desiredExposure(spec: MongoDBSpec): DesiredExposure {
     Object.fromEntries(Object.entries(entry).map(([name, address]) => [name, withHorizonPort(address)])),
   );
   return {
+    ...(spec.listenOn && { listenOn: spec.listenOn }),
     ...(spec.exposure?.enabled ? { allowlist: [...spec.exposure.cidrs].sort() } : {}),
     ...(horizons.length > 0 ? { horizons } : {}),
   };

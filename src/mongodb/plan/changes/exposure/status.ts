@@ -2,6 +2,7 @@
 
 import { PUBLIC_HORIZON } from '../../../../model/kinds/horizons.ts';
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
+import { upgradeAdvice } from '../../../../protocol/features.ts';
 import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { configOf, primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -16,6 +17,7 @@ import {
   wantedHorizons,
   wantsPublicHorizon,
 } from '../../lifecycle/membership/horizons.ts';
+import { listensWidely, substituteText, undeclaredText, withUnknownAddresses } from './listening.ts';
 import { isPublic } from './policy.ts';
 import { deferral, exposureFacts, isRouteCurrent, mayBeOpen, routeBlocks } from './routes.ts';
 
@@ -120,7 +122,13 @@ function withoutRoutes(input: Input): Report {
     };
   const horizons = Object.keys(desired.horizons?.[0] ?? {}).join(', ');
   const more = horizons === '' ? '' : `; Belay does not route or filter the horizons: ${horizons}`;
-  return exposed('False', 'Private', `reachable at the host addresses${more}`);
+  const wide = input.all.filter(listensWidely);
+  if (wide.length > 0) return exposed('Unknown', 'AllAddresses', undeclaredText(wide) + more);
+  const [unknown] = withUnknownAddresses(input);
+  if (unknown !== undefined)
+    return exposed('Unknown', 'AllAddresses', upgradeAdvice(unknown.member.host, 'hostAddress') + more);
+  const message = ['reachable at the host addresses', substituteText(input)].filter(Boolean).join('; ');
+  return exposed('False', 'Private', message + more);
 }
 
 function withRoutes(input: Input): Report {

@@ -1,4 +1,5 @@
 import type { Millis } from '../../../../base/units.ts';
+import type { MongoDBSpec } from '../../../../model/index.ts';
 import type { Horizons } from '../../../../protocol/exposure.ts';
 
 export type ExposureStep =
@@ -8,6 +9,7 @@ export type ExposureStep =
   | { readonly kind: 'closeRoute'; readonly member: string };
 
 export interface DesiredExposure {
+  readonly listenOn?: NonNullable<MongoDBSpec['listenOn']>;
   /** Sorted. Absent for a private database. */
   readonly allowlist?: readonly string[];
   /** In `spec.memberConfig` order. */

@@ -212,6 +212,8 @@ export interface RetryState {
 export interface Goal {
   readonly hash: string;
   readonly tlsMode: TlsMode;
+  /** Members listen only on their host's address and on loopback. */
+  readonly confined?: true;
   /** Fingerprints by role in a sharded cluster, so that a change restarts only the affected members. */
   readonly roles?: Readonly<Record<Exclude<MemberRole, 'replicaSet'>, string>>;
   /** By shard index, the fingerprints that differ from that of the role. */

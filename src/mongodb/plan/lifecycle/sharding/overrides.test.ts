@@ -15,6 +15,7 @@ const BASE = {
   mongodsPerShardCount: 3,
   configServerCount: 3,
   mongosCount: 2,
+  listenOn: 'AllAddresses',
 };
 const metadata = { uid: 'u', namespace: 'default', name: 'a', generation: 1, deletionTimestamp: null };
 const documentOf = (spec: Loose, apiVersion = 'belay.dev/v1'): Loose => ({

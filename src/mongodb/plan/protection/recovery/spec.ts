@@ -78,7 +78,7 @@ export function withExistingStorages(spec: Loose, writable: readonly string[]): 
 
 /** A trial has no backups, so that it writes to no storage. It is not public, leaves the database's port free, and can be deleted. */
 export const trialSpec = (spec: Loose): Loose =>
-  without(spec, 'backup', 'initialSync', 'exposure', 'deletionProtection', 'port');
+  without(spec, 'backup', 'initialSync', 'exposure', 'listenOn', 'deletionProtection', 'port');
 
 function withMembers(spec: Loose, { status }: Source, members: number): Loose {
   const { version: _, maintenance, ...shape } = cloneShape(status, members);

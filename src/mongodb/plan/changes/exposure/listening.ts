@@ -1,0 +1,27 @@
+/** Compares the addresses that members on hosts listen on with their declared ones. */
+import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import type { MemberView } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+
+export const listensWidely = ({ facts }: MemberView): boolean =>
+  (facts?.listening?.undeclared.length ?? 0) > 0;
+
+export const undeclaredText = (views: readonly MemberView[]): string =>
+  views
+    .map(({ member, facts }) => `${member.name} also listens on ${facts?.listening?.undeclared.join(', ')}`)
+    .join('; ');
+
+/** Their agents listen on all addresses unless they have `--bind-ip`, and do not report which applies. */
+export const withUnknownAddresses = ({ all, desired }: PlannerInput): readonly MemberView[] =>
+  capabilitiesOf(desired).schedulesMembers
+    ? []
+    : all.filter(({ member, facts }) => member.address !== 'localhost' && lacks(facts, 'hostAddress'));
+
+/** Names the first member whose declared address is on none of its host's interfaces; empty if there is none. */
+export function substituteText({ all }: PlannerInput): string {
+  const { member, facts } = all.find((view) => view.facts?.listening?.instead !== undefined) ?? {};
+  if (member === undefined) return '';
+  const addresses = facts?.listening?.instead?.join(', ') || 'loopback only';
+  return `${member.address} is on no interface of host ${member.host}, so ${member.name} listens on ${addresses}; if connections arrive elsewhere, give the agent --bind-ip`;
+}
