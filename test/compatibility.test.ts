@@ -14,7 +14,7 @@ import { released } from './support/releaseFixtures.ts';
 import { ROOT } from './support/stack.ts';
 
 /** The breaks of this release. Each needs its upgrade step in the changelog. */
-const INTENDED: readonly RegExp[] = [];
+const INTENDED: readonly RegExp[] = [/^lost: .*\.type defaults to logical$/];
 
 let current: Interfaces;
 beforeAll(async () => {

@@ -299,7 +299,7 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
     backup: {
       storage: 'main',
       drill: { cron: '0 4 * * *' },
-      schedules: [{ name: 'nightly', cron: '0 2 * * *' }],
+      schedules: [{ name: 'nightly', cron: '0 2 * * *', type: 'logical' }],
     },
     dataAccess: {},
     maintenance: { windows: [{ days: ['Wed'], start: '02:00', duration: '2h' }] },

@@ -99,7 +99,7 @@ export const RESOURCES = routes('documents', {
     scope: 'handler',
     query: { namespace: textParameter('Default namespace'), dryRun },
     body: anyDocument.describe(
-      'One document. A dry run also accepts {"document": …, "pendingSecrets": […]}, and then sees those Secret documents as if they were stored. The BackupStorages in an additional "pendingStorages" count for the password that a recoveryWindow needs.',
+      'One document. A dry run also accepts {"document": …, "pendingSecrets": […]}, and then sees those Secret documents as if they were stored. The BackupStorages in an additional "pendingStorages" count for the password that snapshots need.',
     ),
     documentTypes,
     responses: { 200: ['The outcome, or the plan', z.union([applied, plan])] },

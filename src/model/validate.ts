@@ -6,7 +6,7 @@ import { hasOptionalCertificates, resolveCertificates } from './convert/optional
 import { refuseOtherOperator } from './convert/otherOperators.ts';
 import { specSizeProblem } from './input/limits.ts';
 import { withCpuStrings } from './input/numericCpu.ts';
-import { withScheduleTypes } from './kinds/recoveryWindow.ts';
+import { withBackupDefaults } from './kinds/backupDefaults.ts';
 import { type BelayObject, type Findings, findKind, KINDS, type KindInfo } from './kinds/registry.ts';
 import { API_VERSION, DEFAULT_NAMESPACE, metadataSchema } from './schema/meta.ts';
 import { isMap, type Loose, textAt, withoutNulls } from './schema/paths.ts';
@@ -147,7 +147,7 @@ function metadataProblems(document: Loose): Problem[] {
 }
 
 function checkKind(document: Loose, info: KindInfo, options: ValidateOptions): Validation {
-  const { status: _, ...wanted } = withScheduleTypes(withCpuStrings(withoutNulls(document) as Loose));
+  const { status: _, ...wanted } = withBackupDefaults(withCpuStrings(withoutNulls(document) as Loose));
   const schema = info.inputSchema?.(wanted) ?? info.schema;
   const parsed = schema.safeParse(wanted);
   const structural = parsed.success

@@ -4,7 +4,7 @@ import type { Validation } from '../validate.ts';
 
 const POLICY = {
   storage: 's3',
-  schedules: [{ name: 'nightly', cron: '0 2 * * *', keep: 7 }],
+  schedules: [{ name: 'nightly', cron: '0 2 * * *', keep: 7, type: 'logical' }],
   pitr: { enabled: true },
 };
 const apply = (spec: object, current?: MongoDB, apiVersion = 'mongodb.com/v1'): Validation =>
@@ -32,6 +32,12 @@ test('the advised backup and clone fields work in mongodb.com/v1', () => {
     dataSource: { backup: 'first' },
   });
   expect(warnings(result)).toBe('');
+});
+
+test('a storage alone gives a recovery window, also with mode', () => {
+  expect(apply({ backup: { mode: 'enabled', storage: 's3' } }).object?.spec).toMatchObject({
+    backup: { recoveryWindow: '14d' },
+  });
 });
 
 test('Ops Manager settings beside a storage are reported', () => {

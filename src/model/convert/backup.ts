@@ -24,6 +24,6 @@ export function convertBackup(spec: Spec, conversion: Conversion, stored: unknow
   conversion.ignored(
     'backup',
     spec.backup,
-    'no backups are taken; to enable them, name a BackupStorage in spec.backup.storage and set spec.backup.recoveryWindow',
+    'no backups are taken; to enable them, name a BackupStorage with a password in spec.backup.storage',
   );
 }

@@ -54,6 +54,7 @@ export const needsAttention = (label: StatusLabel): boolean => label === 'Blocke
 /** Reasons for a false condition that mean a feature is not in use at present. */
 const NOT_IN_USE = [
   'NotConfigured',
+  'NothingBackedUp',
   'NotCreated',
   'Private',
   'Suspended',

@@ -17,7 +17,7 @@ const backupSpec = z.strictObject({
   storage: nameText('minio')
     .optional()
     .describe("Name of the BackupStorage. Defaults to the database's main storage."),
-  type: z.enum(BACKUP_TYPES).default('logical').describe(BACKUP_TYPE_TEXT),
+  type: z.enum(BACKUP_TYPES).default('snapshot').describe(BACKUP_TYPE_TEXT),
   compression: z
     .enum(COMPRESSIONS)
     .optional()

@@ -24,7 +24,7 @@ import { MAX_COPIES } from './recoveryWindow.ts';
 /** Kinds of backup that can be scheduled. */
 export const BACKUP_TYPES = ['logical', 'physical', 'snapshot'] as const;
 export const BACKUP_TYPE_TEXT =
-  'snapshot (an incremental copy of the data files), logical, or physical (Percona Server only). With a recoveryWindow, the default is snapshot.';
+  'snapshot: an encrypted, incremental copy of the data files. logical and physical (Percona Server only) use PBM, and are not encrypted.';
 /** How backups may be packed. */
 export const COMPRESSIONS = ['none', 'gzip', 'snappy', 'lz4', 's2', 'pgzip', 'zstd'] as const;
 
@@ -148,7 +148,7 @@ export const maintenanceSchema = z.strictObject({
 const scheduleSchema = z.strictObject({
   name: labelText('nightly').describe('Name of the schedule, used in backup names.'),
   cron: cronText().describe('Schedule as a cron expression, in UTC.'),
-  type: z.enum(BACKUP_TYPES).default('logical').describe(BACKUP_TYPE_TEXT),
+  type: z.enum(BACKUP_TYPES).default('snapshot').describe(BACKUP_TYPE_TEXT),
   keep: wholeNumber(1, 10_000)
     .default(7)
     .describe('Number of completed backups to retain for this schedule.'),
@@ -178,7 +178,7 @@ export const backupSchema = z.strictObject({
   recoveryWindow: windowLength
     .optional()
     .describe(
-      'Any moment of this period, such as "14d", can be restored. Belay takes daily snapshots and archives the oplog, both encrypted and without PBM. The storage needs a password.',
+      'Any moment of this period can be restored. Belay takes daily snapshots and archives the oplog, both encrypted, so the storage needs a password. Defaults to "14d", unless a schedule is logical or physical, or schedules is [].',
     ),
   copies: z
     .array(copySchema)
@@ -190,7 +190,10 @@ export const backupSchema = z.strictObject({
   archiveInterval: durationWithin({ least: SECOND, most: 10 * MINUTE, text: 'must be from 1s to 10m' })
     .optional()
     .describe('With recoveryWindow, how often the oplog is uploaded. Defaults to 10s.'),
-  schedules: z.array(scheduleSchema).default([]).describe('Backup schedules and retention.'),
+  schedules: z
+    .array(scheduleSchema)
+    .optional()
+    .describe('Backup schedules and retention. Without a recoveryWindow, [] means backups on demand only.'),
   compression: z.enum(COMPRESSIONS).default('s2').describe('Compression method for backups.'),
   pitr: z
     .strictObject({
@@ -198,7 +201,9 @@ export const backupSchema = z.strictObject({
       oplogSpan: durationText().default('10m').describe('Time span of each oplog slice.'),
     })
     .prefault({})
-    .describe('Point-in-time recovery with PBM. recoveryWindow takes its place.'),
+    .describe(
+      'Point-in-time recovery with PBM, which is not encrypted. It needs a logical or physical schedule; a recoveryWindow takes its place.',
+    ),
   proof: proofPolicySchema
     .optional()
     .describe(

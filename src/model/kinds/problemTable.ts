@@ -213,6 +213,7 @@ const BACKUP_READY = group({ source: 'BackupReady', category: 'Backup', severity
   PitrStopped: ['PBM is not saving the oplog.', MEMBER_FAULT],
   SnapshotWaiting: ['No member could be locked for a snapshot for five minutes.', MEMBER_FAULT],
   ScheduledBackupUnusable: ['The last run of a schedule is unusable, for the cause in details.reason.', FAILED_BACKUP],
+  NothingBackedUp: ['Backups are taken only on demand, and there is none.', { severity: 'none' }],
 });
 
 /** Why the latest writes of a recovery window cannot be restored. BackupReady has the underlying cause. */
@@ -285,6 +286,8 @@ const WARNINGS = {
     OriginalRunning: ['The database from which this one was recovered is running.', { severity: 'critical', event: true, alert: 'OriginalRunning', delay: 0 }],
     StorageSearchFailed: "The search for backups that are newer than the control plane's restored state failed.",
     DataSourceIgnored: 'spec.dataSource was not restored, because the volumes have data.',
+    BackupsOffByOldDefault: ['spec.backup is from before 0.8.0, and takes no backups.', { alert: 'UnsafeSetting', delay: 0 }],
+    UnencryptedByOldDefault: ['spec.backup is from before 0.8.0, and writes unencrypted backups or oplog slices.', { alert: 'UnsafeSetting', delay: 0 }],
     BackupsUnencrypted: 'Some backups are not encrypted, although their storage has a password.',
     PbmUnconfined: 'A host cannot confine pbm-agent to the directories of its database.',
     PbmReleaseFlawed: 'The PBM release in use has a known defect.',

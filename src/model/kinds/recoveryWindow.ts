@@ -1,8 +1,9 @@
 /** What `spec.backup.recoveryWindow` means for the other fields of a MongoDB. */
 import type { Problem } from '../../base/error.ts';
 import { HOUR } from '../../base/units.ts';
-import { booleanAt, isMap, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
+import { booleanAt, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
 import { parseDuration } from '../schema/quantity.ts';
+import { withoutWindowText } from './backupDefaults.ts';
 import { shardedSnapshotProblem } from './snapshotRules.ts';
 
 export const WINDOW_FIELD = 'spec.backup.recoveryWindow';
@@ -59,23 +60,13 @@ export function windowStorages(spec: unknown): readonly string[] {
   return [...new Set([...destinationStorages(spec), ...others])];
 }
 
-/** With a window, a schedule without a type takes snapshots. */
-export function withScheduleTypes(document: Loose): Loose {
-  const backup = mapAt(document, 'spec', 'backup');
-  if (backup['recoveryWindow'] === undefined || !Array.isArray(backup['schedules'])) return document;
-  const schedules = backup['schedules'].map((each) => (isMap(each) ? { type: 'snapshot', ...each } : each));
-  return { ...document, spec: { ...mapAt(document, 'spec'), backup: { ...backup, schedules } } };
-}
-
 export function windowSeriesProblems(spec: Loose): readonly Problem[] {
   if (windowOf(spec) === undefined || spec['type'] !== 'ShardedCluster') return [];
   const [version, fcv = ''] = [textAt(spec, 'version'), textAt(spec, 'featureCompatibilityVersion')];
   const problem =
     (version && shardedSnapshotProblem(version)) ||
     (/^\d/.test(fcv) && shardedSnapshotProblem(fcv, 'feature compatibility version'));
-  return problem
-    ? [{ path: WINDOW_FIELD, message: `${problem}; change that first, or use schedules and pitr instead` }]
-    : [];
+  return problem ? [{ path: WINDOW_FIELD, message: withoutWindowText(`${problem}; change that first`) }] : [];
 }
 
 export function windowWarnings(spec: Loose): readonly Problem[] {

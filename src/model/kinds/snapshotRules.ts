@@ -19,6 +19,10 @@ export const notEncryptedText = (storage: string, what: string): string =>
 export const noPasswordText = (storage: string): string =>
   `snapshots are encrypted, and BackupStorage ${storage} has no password; set its spec.encryption.passwordSecretKeyRef`;
 
+/** Ends each refusal of a Backup's snapshot. */
+export const orLogicalText = (refusal: string): string =>
+  `${refusal}; or, for a backup that is not encrypted, set type: logical (--type logical)`;
+
 /** A restore edits the sharding metadata, whose layout differs between release series. Each of these is tested. */
 const SHARDED_SERIES: readonly string[] = ['7.0', '8.0', '8.3'];
 

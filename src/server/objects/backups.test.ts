@@ -4,7 +4,7 @@ import { BACKUP_FINALIZER } from '../../mongodb/effects/core/names.ts';
 
 const BASE = '/api/v1/namespaces/default';
 const OF_ORDERS = { mongodbResourceRef: { name: 'orders' } };
-const POLICY = { storage: 'main' };
+const POLICY = { storage: 'main', schedules: [] };
 let api: ApiRig;
 beforeEach(async () => {
   api = await makeApi();

@@ -18,7 +18,7 @@ import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { isBackupsOnlySpec, onlySnapshotsText } from '../../model/kinds/backupsOnly.ts';
 import { keepsBackupsByDefault, refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
 import { destinationStorages, storageReferences, windowOf } from '../../model/kinds/recoveryWindow.ts';
-import { noPasswordText, notEncryptedText } from '../../model/kinds/snapshotRules.ts';
+import { noPasswordText, notEncryptedText, orLogicalText } from '../../model/kinds/snapshotRules.ts';
 import { flawedPasswordText } from '../../model/kinds/storagePassword.ts';
 import { booleanAt, isMap, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import { namedSecret } from '../../mongodb/effects/core/names.ts';
@@ -39,8 +39,9 @@ import {
   KEEP_BACKUPS_ANNOTATION,
 } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { ApiDeps } from '../deps.ts';
+import { lacksPassword } from './recoveryWindow.ts';
 
-type Deps = Pick<ApiDeps, 'store' | 'agents'>;
+type Deps = Pick<ApiDeps, 'store' | 'agents' | 'pendingStorages'>;
 
 export const backupsOn = async (
   store: Store,
@@ -50,11 +51,12 @@ export const backupsOn = async (
 
 /** Problems of a document that has not been validated yet. */
 export async function backupProblems(
-  { store, agents }: Deps,
+  deps: Deps,
   key: ObjectKey | null,
   document: unknown,
   current: StoredObject | null,
 ): Promise<readonly Problem[]> {
+  const { store, agents } = deps;
   const spec = mapAt(document, 'spec');
   const enables =
     key?.kind === 'MongoDB' && isMap(spec['backup']) && booleanAt(spec, 'backup', 'enabled') !== false;
@@ -83,10 +85,11 @@ export async function backupProblems(
       },
     ];
   const storage = textAt(spec, 'storage') ?? backup.storage;
-  if (spec['type'] === 'snapshot' && (await hasPassword(store, key.namespace, storage)) === false)
-    return [{ path: 'spec.type', message: noPasswordText(storage) }];
-  if (spec['type'] !== 'snapshot' && isBackupsOnlySpec(database.spec))
-    return [{ path: 'spec.type', message: onlySnapshotsText(name) }];
+  if ((spec['type'] ?? 'snapshot') === 'snapshot')
+    return (await lacksPassword(deps, key.namespace, storage))
+      ? [{ path: 'spec.type', message: orLogicalText(noPasswordText(storage)) }]
+      : [];
+  if (isBackupsOnlySpec(database.spec)) return [{ path: 'spec.type', message: onlySnapshotsText(name) }];
   const message = spec['type'] === 'physical' ? physicalBackupProblem(version) : null;
   return message === null ? [] : [{ path: 'spec.type', message }];
 }
@@ -189,7 +192,7 @@ export async function backupWarnings(
         missing: { kind: other, namespace, name },
         message: `${other} ${namespace}/${name} does not exist; backups wait until you apply it`,
       });
-  const schedules = policy?.enabled === true && windowOf(spec) === undefined ? policy.schedules : [];
+  const schedules = policy?.enabled === true && windowOf(spec) === undefined ? (policy.schedules ?? []) : [];
   for (const [i, { type, storage: name = policy?.storage ?? '' }] of schedules.entries())
     if (type === 'snapshot' && (await hasPassword(store, namespace, name)) === false)
       warnings.push({ path: `spec.backup.schedules[${i}].type`, message: noPasswordText(name) });

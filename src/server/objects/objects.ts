@@ -11,6 +11,7 @@ import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/
 import type { ApiDeps, Identity } from '../deps.ts';
 import { type AdmittedObject, admit, invalid, keyOf, withNamespace } from './admission.ts';
 import { oplogWindowWarnings, refuseStrandingDeletion } from './adoption.ts';
+import { defaultWindowFindings, withStoredBackupChoices } from './backupDefaults.ts';
 import { backupDeletion, backupProblems, backupWarnings } from './backups.ts';
 import { reservedDomainProblems } from './certificateDomains.ts';
 import { earliestCreation } from './creationOrder.ts';
@@ -27,7 +28,7 @@ import { storageTypeProblems } from './pbm/storageTypes.ts';
 import { pbmProblems } from './pbm/versions.ts';
 import { presentObject } from './present.ts';
 import { readOnlyProblems } from './readOnlyStorages.ts';
-import { windowProblems, withBackupType } from './recoveryWindow.ts';
+import { windowProblems } from './recoveryWindow.ts';
 import { newRehearsalProblems, upgradeWarnings } from './rehearsals.ts';
 import {
   hasNewSource,
@@ -165,7 +166,7 @@ async function applyOver(
   if (current === null) await refuseWatchedTarget(deps.store, given);
   const versioned = await withExactVersion(
     deps,
-    withOwner(await withBackupType(deps.store, given, current), current, conditions.by),
+    withOwner(withStoredBackupChoices(given, current, conditions.manager), current, conditions.by),
     current,
     conditions.exactVersion,
   );
@@ -229,9 +230,12 @@ async function applyOver(
   };
   const expected = dryRunResult(noted, current);
   const deletes = await deletedByChange(deps, current, expected.object);
+  const window = defaultWindowFindings(document, current, expected.object, deletes);
+  if (window.problems.length > 0) throw invalid(document, window.problems);
   const warnings = [
     ...(versioned.warnings ?? []),
     ...admitted.warnings,
+    ...window.warnings,
     ...takenNames,
     ...(isDatabase && !isWatched(object) ? capacityWarnings(deps, object.spec, current) : []),
     // Check before storing, or the task would conflict with its own name.

@@ -2,7 +2,8 @@
 import type { Problem } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
-import { DEFAULT_NAMESPACE } from '../../model/index.ts';
+import { withoutWindowText } from '../../model/kinds/backupDefaults.ts';
+import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
 import { WINDOW_FIELD, windowOf, windowStorages } from '../../model/kinds/recoveryWindow.ts';
 import { noPasswordText } from '../../model/kinds/snapshotRules.ts';
 import { isMap, mapAt, textAt } from '../../model/schema/paths.ts';
@@ -10,33 +11,28 @@ import { groupsOf } from '../../mongodb/plan/core/topology.ts';
 import { stallRefusal } from '../../mongodb/plan/protection/backup/snapshots/snapshots.ts';
 import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
-import { keyOf } from './admission.ts';
-
-/** A Backup without a type keeps the one that it has, or is a snapshot if its database has a window. */
-export async function withBackupType(
-  store: Store,
-  document: unknown,
-  current: StoredObject | null,
-): Promise<unknown> {
-  const [key, spec] = [keyOf(document, DEFAULT_NAMESPACE), mapAt(document, 'spec')];
-  const name = textAt(spec, 'mongodbResourceRef', 'name');
-  if (key?.kind !== 'Backup' || !isMap(document) || name === undefined || spec['type'] != null)
-    return document;
-  const snapshot = isKind(current, 'Backup')
-    ? current.spec.type === 'snapshot'
-    : windowOf((await store.get({ ...key, kind: 'MongoDB', name }))?.spec) !== undefined;
-  return snapshot ? { ...document, spec: { ...spec, type: 'snapshot' } } : document;
-}
 
 const hasPassword = (storage: unknown): boolean => isMap(mapAt(storage, 'spec')['encryption']);
 
-/** A storage that does not exist yet is checked when it is applied. */
+/** False for a storage that does not exist yet, which is checked when it is applied. */
+export async function lacksPassword(
+  { store, pendingStorages = [] }: Pick<ApiDeps, 'store' | 'pendingStorages'>,
+  namespace: string,
+  name: string,
+): Promise<boolean> {
+  const storage =
+    pendingStorages.find((pending) => textAt(pending, 'metadata', 'name') === name) ??
+    (await store.get({ kind: 'BackupStorage', namespace, name }));
+  return storage !== null && !hasPassword(storage);
+}
+
 export async function windowProblems(
-  { store, pendingStorages = [] }: ApiDeps,
+  deps: ApiDeps,
   next: StoredObject | null,
   current: StoredObject | null,
 ): Promise<readonly Problem[]> {
-  if (isKind(next, 'BackupStorage')) return hasPassword(next) ? [] : passwordProblems(store, next, current);
+  if (isKind(next, 'BackupStorage'))
+    return hasPassword(next) ? [] : passwordProblems(deps.store, next, current);
   if (!isKind(next, 'MongoDB') || windowOf(next.spec) === undefined) return [];
   const desired = desiredFrom(next);
   const messages = [
@@ -45,13 +41,12 @@ export async function windowProblems(
       groupsOf(desired).filter(({ role }) => role !== 'router'),
     ),
   ];
-  for (const name of windowStorages(next.spec)) {
-    const storage =
-      pendingStorages.find((pending) => textAt(pending, 'metadata', 'name') === name) ??
-      (await store.get({ kind: 'BackupStorage', namespace: next.metadata.namespace, name }));
-    if (storage !== null && !hasPassword(storage)) messages.push(noPasswordText(name));
-  }
-  return messages.flatMap((message) => (message === null ? [] : { path: WINDOW_FIELD, message }));
+  for (const name of windowStorages(next.spec))
+    if (await lacksPassword(deps, next.metadata.namespace, name)) messages.push(noPasswordText(name));
+  const withAdvice = isBackupsOnlySpec(next.spec) ? String : withoutWindowText;
+  return messages.flatMap((message) =>
+    message === null ? [] : { path: WINDOW_FIELD, message: withAdvice(message) },
+  );
 }
 
 async function passwordProblems(
@@ -66,7 +61,7 @@ async function passwordProblems(
   const user = databases.find(({ spec }) => windowStorages(spec).includes(name));
   if (user !== undefined)
     return required(
-      `for the recoveryWindow of ${user.metadata.name}; set it, or first remove the window in a separate change`,
+      `for the recovery window of ${user.metadata.name}; set it, or, for backups that are not encrypted, first apply that database without recoveryWindow and with a schedule of type: logical`,
     );
   const backups = hasPassword(current) ? await listAll(store, 'Backup', { namespace }) : [];
   const snapshot = backups.find(({ status }) => status?.storage === name && status.continuous);

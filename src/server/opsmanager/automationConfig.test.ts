@@ -19,7 +19,9 @@ import {
   useOpsManager,
 } from '../../../test/support/server/opsManagerRig.ts';
 import { app, orders } from '../../../test/support/server/rig.ts';
+import { hasOldDefaults, OLD_DEFAULTS } from '../../model/kinds/backupDefaults.ts';
 import { readProject } from '../features/projects/projects.ts';
+import { changeObject } from '../objects/objects.ts';
 import { automationStatus, observeProject } from './status.ts';
 
 useOpsManager();
@@ -291,6 +293,9 @@ test('B4.1 TEN-01 backup settings become a policy, and use only the storages of 
   expect(copied.spec.credentialsSecretRef).toEqual({ name, key: 'credential' });
   expect((await rest('GET', `/namespaces/backups/secrets/${name}`)).spec.keys).toEqual(['credential', key]);
   await om.call('DELETE', `${storages}/encrypted`);
+  await expect(om.call('PATCH', settings, { statusName: 'STARTED' })).rejects.toThrow('has no password');
+  const credentials = { accessKeyId: 'a', secretAccessKey: 'b' };
+  await om.call('PUT', `${storages}/default`, { spec: s3, credentials, password: 'p' });
   await om.call('PATCH', settings, {
     statusName: 'STARTED',
     excludedNamespaces: [],
@@ -301,11 +306,14 @@ test('B4.1 TEN-01 backup settings become a policy, and use only the storages of 
     referenceHourOfDay: 14,
   });
   await applied(id);
-  expect((await specOf('backups')).backup.schedules[0]).toMatchObject({ cron: '0 2,14 * * *', keep: 4 });
+  expect((await specOf('backups')).backup).toMatchObject({
+    recoveryWindow: '24h',
+    schedules: [{ cron: '0 2,14 * * *', keep: 4, type: 'snapshot' }, {}, {}],
+  });
   const backup = await om.call('PUT', `${at}/belay/backups/one`, {
     spec: { mongodbResourceRef: { name: 'other' } },
   });
-  expect(backup.spec.mongodbResourceRef).toEqual({ name: 'orders' });
+  expect(backup.spec).toEqual({ mongodbResourceRef: { name: 'orders' }, type: 'snapshot' });
   expect((await om.send('PUT', `${at}/belay/backups/two`, { spec: { storage: 'native' } })).status).toBe(400);
   expect(
     (await om.send('PUT', `${at}/belay/restores/one`, { spec: { backup: 'one', backupNamespace: 'native' } }))
@@ -320,6 +328,28 @@ test('B4.1 TEN-01 backup settings become a policy, and use only the storages of 
   expect((await om.call('GET', `${(await project('backups/b')).at}/belay/backups`)).results).toEqual([]);
   expect((await om.call('PATCH', settings, { statusName: 'STOPPED' })).statusName).toBe('STOPPED');
   expect((await om.call('PATCH', settings, { statusName: 'TERMINATING' })).statusName).toBe('INACTIVE');
+});
+
+test("a project's section of 0.7.0 keeps its meaning until its owner states one", async () => {
+  const { id, at } = await project('old', config());
+  await om.call('PUT', `${at}/belay/backupstorages/main`, { spec: { type: 'Filesystem', path: '/old' } });
+  const { store } = server.controlPlane;
+  const key = { kind: 'MongoDB', namespace: 'old', name: 'orders' } as const;
+  const publish = async (backup: object): Promise<unknown> => {
+    await om.edit(id, (c) => Object.assign(c, { belay: { spec: { backup } } }));
+    await applied(id);
+    const stored = await store.get(key);
+    return [stored?.spec.backup?.schedules?.[0]?.type, hasOldDefaults(stored)];
+  };
+  const nightly = { name: 'nightly', cron: '0 2 * * *' };
+  const explicit = { storage: 'main', schedules: [{ ...nightly, type: 'logical' }] };
+  await publish(explicit);
+  await changeObject({ store }, key, ({ metadata }) => ({
+    annotations: { ...metadata.annotations, ...OLD_DEFAULTS },
+  }));
+  expect(await publish({ storage: 'main', schedules: [nightly] })).toEqual(['logical', true]);
+  expect(await publish(explicit)).toEqual(['logical', false]);
+  await expect(publish({ storage: 'main', schedules: [nightly] })).rejects.toThrow('has no password');
 });
 
 test('B4.4 a retained database explains a refusal, and its members stay listed until they have left', async () => {

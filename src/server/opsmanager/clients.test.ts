@@ -69,7 +69,10 @@ async function project(name: string, document: Document): Promise<{ id: string; 
 test('a PUT without the belay section keeps it, and a PUT with one replaces it', async () => {
   const spec = { maintenance: { interruption: 'Allowed' }, dataAccess: { enabled: true } };
   const { id, at, url } = await project('kept', { ...config(), belay: { spec } });
-  await om.call('PUT', `${at}/belay/backupstorages/default`, { spec: { type: 'Filesystem', path: '/b' } });
+  await om.call('PUT', `${at}/belay/backupstorages/default`, {
+    spec: { type: 'Filesystem', path: '/b' },
+    password: 'p',
+  });
   const settings = `${at}/backupConfigs/${(await om.call('GET', `${at}/clusters`)).results[0].id}`;
   await om.call('PATCH', settings, { statusName: 'STARTED' });
   await applied(id);

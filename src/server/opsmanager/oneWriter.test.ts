@@ -42,6 +42,7 @@ beforeAll(async () => {
   const { id } = await om.call('POST', '/groups', { name: 'shop/orders' });
   at = `/groups/${id}`;
   const storage = await om.call('PUT', `${at}/belay/backupstorages/main`, {
+    password: 'p',
     spec: { type: 'S3', bucket: 'bucket', endpointUrl: server.url },
     credentials: { accessKeyId: 'a', secretAccessKey: 'b' },
   });

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { HOUR } from '../../base/units.ts';
 import { wholeNumber } from '../../model/schema/fields.ts';
-import { type Loose, textAt } from '../../model/schema/paths.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { parseDuration } from '../../model/schema/quantity.ts';
 import { invalidRequest } from '../features/projects/errors.ts';
 
@@ -41,12 +41,18 @@ export function windowHours(policy: Loose | undefined): { readonly pointInTimeWi
     : {};
 }
 
+/** The type of the policy's schedules, if all of them name the same one of PBM's. */
+function pbmTypeOf(policy: Loose | undefined): string | undefined {
+  const [type, ...others] = new Set(listAt(policy, 'schedules').map((each) => textAt(each, 'type')));
+  return others.length === 0 && type !== 'snapshot' ? type : undefined;
+}
+
 function oplogPolicy(hours: number, current: Loose | undefined): Loose {
   const shown = windowHours(current).pointInTimeWindowHours;
-  if (shown === undefined) return { pitr: { enabled: hours > 0 } };
-  if (hours > 0) return hours === shown ? {} : { recoveryWindow: `${hours}h` };
+  if (shown === undefined && pbmTypeOf(current) !== undefined) return { pitr: { enabled: hours > 0 } };
+  if (hours > 0) return hours === shown ? {} : { recoveryWindow: `${hours}h`, pitr: undefined };
   const message =
-    'cannot be 0 with belay.spec.backup.recoveryWindow; remove that from the automation config first';
+    'cannot be 0, because it is the recovery window; to do without one, set belay.spec.backup in the automation config';
   throw invalidRequest([{ path: 'pointInTimeWindowHours', message }]);
 }
 
@@ -67,8 +73,11 @@ export function backupPolicy(schedule: z.output<typeof snapshotScheduleSchema>, 
     { name: 'weekly', cron: `${minute} ${hour} * * 0`, keep: schedule.weeklySnapshotRetentionWeeks },
     { name: 'monthly', cron: `${minute} ${hour} 1 * *`, keep: schedule.monthlySnapshotRetentionMonths },
   ];
+  const type = pbmTypeOf(current);
   return {
-    schedules: schedules.filter((entry) => entry.keep > 0),
+    schedules: schedules
+      .filter((entry) => entry.keep > 0)
+      .map((entry) => ({ ...entry, ...(type && { type }) })),
     ...oplogPolicy(schedule.pointInTimeWindowHours, current),
   };
 }

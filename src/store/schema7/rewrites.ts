@@ -1,3 +1,4 @@
+import { markBackupDefaults } from './backupDefaults.ts';
 import { addCodes } from './codes.ts';
 import { shortenCronSteps } from './cronSteps.ts';
 import { completeFirstState } from './firstState.ts';
@@ -12,6 +13,7 @@ const REWRITES: readonly Rewrite[] = [
   applySpecRevision,
   shortenCronSteps,
   // The defaults that 0.8.0 changed.
+  markBackupDefaults,
 ];
 
 /** Gives an object of 0.7.0 or earlier its current form, in which it does what it did before. */

@@ -15,10 +15,11 @@ import type { ExternalSet } from '../../support/external/replicaSet.ts';
 import { dumpOf, startStack } from '../../support/longLived/database.ts';
 import { DBA, startLongLivedSet, withExternalDeployment } from '../../support/longLived/external.ts';
 import { AT_RUN_TIME } from '../../support/longLived/options.ts';
+import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import type { Stack } from '../../support/stack.ts';
 
 const CANARY = 'storage-key-canary';
-const POLICY = { storage: 'disk', pitr: { enabled: true, oplogSpan: '3s' } };
+const POLICY = { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } };
 const TIMEOUT = { timeout: 600_000 };
 
 let stack: Stack;
@@ -201,10 +202,10 @@ test('after a finish, only what the plan has named differs', TIMEOUT, async () =
   expect.soft(await read).toEqual(config);
   expect.soft((await orders.status()).warnings?.join()).toContain('its own PBM');
 
-  await orders.change({ adoption: undefined, backup: { storage: 'disk' } });
+  await orders.change({ adoption: undefined, backup: { storage: 'disk', schedules: PBM_SCHEDULES } });
   const backups = new Backups(orders);
   await backups.condition('PbmConfigExists');
-  await orders.change({ backup: { storage: 'disk', replacePbmConfig: true } });
+  await orders.change({ backup: { storage: 'disk', schedules: PBM_SCHEDULES, replacePbmConfig: true } });
   // The agents of removed members send no heartbeat, and would still take jobs.
   await backups.condition('PbmAgentsForeign');
   await pbm.stopAgents();

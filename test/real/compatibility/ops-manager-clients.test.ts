@@ -161,7 +161,7 @@ test('with a dead member a restart waits, a resync repairs the member, and no wr
 
 test('adding a user leaves backups on, and a backup is listed as a snapshot', async () => {
   const spec = { type: 'Filesystem', path: path.join(stack.dir, 'backups') };
-  await om.call('PUT', `/groups/${id}/belay/backupstorages/default`, { spec });
+  await om.call('PUT', `/groups/${id}/belay/backupstorages/default`, { spec, password: 'correct horse' });
   const [cluster] = (await get('clusters')).results;
   await om.call('PATCH', `/groups/${id}/backupConfigs/${cluster.id}`, { statusName: 'STARTED' });
   await om.editTyped(id, (config) => config.auth.usersWanted.push(user('bob')));

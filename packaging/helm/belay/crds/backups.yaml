@@ -37,7 +37,7 @@ spec:
                     name: {description: Name of the MongoDB., type: string}
                     namespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}
                 storage: {description: Name of the BackupStorage. Defaults to the database's main storage., type: string}
-                type: {description: "snapshot (an incremental copy of the data files), logical, or physical (Percona Server only). With a recoveryWindow, the default is snapshot.", type: string, enum: [logical, physical, snapshot]}
+                type: {description: "snapshot: an encrypted, incremental copy of the data files. logical and physical (Percona Server only) use PBM, and are not encrypted.", type: string, enum: [logical, physical, snapshot]}
                 compression: {description: Compression method. Defaults to the database's setting., type: string, enum: [none, gzip, snappy, lz4, s2, pgzip, zstd]}
                 schedule: {description: Schedule that created the backup. Absent for on-demand backups., type: string}
                 expireAfter: {description: 'Retention period after the backup completes, such as "30d".', type: string}

@@ -298,12 +298,12 @@ spec:
                     mode: {type: string, enum: [enabled, disabled, terminated]}
                     enabled: {description: Set to false to stop all backups and oplog slicing. Existing backups stay., x-kubernetes-preserve-unknown-fields: true}
                     storage: {description: Name of the main BackupStorage of this namespace., x-kubernetes-preserve-unknown-fields: true}
-                    recoveryWindow: {description: 'Any moment of this period, such as "14d", can be restored. Belay takes daily snapshots and archives the oplog, both encrypted and without PBM. The storage needs a password.', x-kubernetes-preserve-unknown-fields: true}
+                    recoveryWindow: {description: 'Any moment of this period can be restored. Belay takes daily snapshots and archives the oplog, both encrypted, so the storage needs a password. Defaults to "14d", unless a schedule is logical or physical, or schedules is [].', x-kubernetes-preserve-unknown-fields: true}
                     copies: {description: "More storages that each keep a complete recovery window, with their own snapshots and oplog archive. Requires recoveryWindow.", x-kubernetes-preserve-unknown-fields: true}
                     archiveInterval: {description: "With recoveryWindow, how often the oplog is uploaded. Defaults to 10s.", x-kubernetes-preserve-unknown-fields: true}
-                    schedules: {description: Backup schedules and retention., x-kubernetes-preserve-unknown-fields: true}
+                    schedules: {description: "Backup schedules and retention. Without a recoveryWindow, [] means backups on demand only.", x-kubernetes-preserve-unknown-fields: true}
                     compression: {description: Compression method for backups., x-kubernetes-preserve-unknown-fields: true}
-                    pitr: {description: Point-in-time recovery with PBM. recoveryWindow takes its place., x-kubernetes-preserve-unknown-fields: true}
+                    pitr: {description: "Point-in-time recovery with PBM, which is not encrypted. It needs a logical or physical schedule; a recoveryWindow takes its place.", x-kubernetes-preserve-unknown-fields: true}
                     proof: {description: "After each snapshot, Belay restores a small part of it on a temporary mongod. This is on by default.", x-kubernetes-preserve-unknown-fields: true}
                     drill: {description: "Scheduled restore drills, and the defaults of belay backup drill.", x-kubernetes-preserve-unknown-fields: true}
                     snapshotMethod: {description: "How a snapshot copies a volume without reflinks. Locked, the default, keeps the member under fsyncLock while the changed files are read. Online locks it briefly and pauses its checkpoints, so a crash during the copy takes longer to recover from.", x-kubernetes-preserve-unknown-fields: true}

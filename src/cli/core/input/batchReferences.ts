@@ -1,5 +1,6 @@
 import type { SourceDocument, Warning } from '../../../model/index.ts';
-import { windowOf, windowStorages } from '../../../model/kinds/recoveryWindow.ts';
+import { withBackupDefaults } from '../../../model/kinds/backupDefaults.ts';
+import { windowStorages } from '../../../model/kinds/recoveryWindow.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
 
 /** Leaves out the warnings about missing objects that one of the documents declares. */
@@ -33,7 +34,7 @@ const inSameNamespace = (a: unknown, b: unknown, byDefault: string): boolean =>
 const hasKey = (secret: unknown, key: string): boolean =>
   ['data', 'stringData'].some((field) => Object.hasOwn(mapAt(secret, field), key));
 
-/** The storages of a database with a recovery window, or such a database of a Backup. Admission looks at them. */
+/** The storages of a database with a recovery window, or the database of a Backup. Admission looks at them. */
 function prerequisitesOf(
   { value }: SourceDocument,
   documents: readonly SourceDocument[],
@@ -44,25 +45,28 @@ function prerequisitesOf(
       ({ value: other }) =>
         textAt(other, 'kind') === kind && nameOf(other) === name && inSameNamespace(other, value, namespace),
     );
-  const [kind, spec] = [textAt(value, 'kind'), mapAt(value, 'spec')];
+  const [kind, spec] = [textAt(value, 'kind'), mapAt(withBackupDefaults(mapAt(value)), 'spec')];
   if (kind === 'MongoDB') return windowStorages(spec).flatMap((name) => named('BackupStorage', name));
-  return kind === 'Backup'
-    ? named('MongoDB', textAt(spec, 'mongodbResourceRef', 'name')).filter((database) =>
-        windowOf(mapAt(database.value, 'spec')),
-      )
-    : [];
+  return kind === 'Backup' ? named('MongoDB', textAt(spec, 'mongodbResourceRef', 'name')) : [];
 }
+
+const withPrerequisites = (
+  document: SourceDocument,
+  documents: readonly SourceDocument[],
+  namespace: string,
+): readonly SourceDocument[] => [
+  ...prerequisitesOf(document, documents, namespace).flatMap((each) =>
+    withPrerequisites(each, documents, namespace),
+  ),
+  document,
+];
 
 /** The order of the input, with prerequisites moved ahead. */
 export function inApplyOrder(
   documents: readonly SourceDocument[],
   namespace: string,
 ): readonly SourceDocument[] {
-  const expand = (document: SourceDocument): readonly SourceDocument[] => [
-    ...prerequisitesOf(document, documents, namespace).flatMap(expand),
-    document,
-  ];
-  return [...new Set(documents.flatMap(expand))];
+  return [...new Set(documents.flatMap((document) => withPrerequisites(document, documents, namespace)))];
 }
 
 /** The request body for a dry run: the document, with the certificates, CAs and storages from the same input that it depends on. */
@@ -91,7 +95,9 @@ export function dryRunBody(
     pendingSecrets = secretsIn(earlier)
       .filter((secret) => hasKey(secret, 'ca-pem') || hasKey(secret, 'ca.crt'))
       .slice(-MAX_CA_SECRETS);
-  const storages = textAt(value, 'kind') === 'MongoDB' ? prerequisitesOf(document, documents, namespace) : [];
+  const storages = withPrerequisites(document, documents, namespace).filter(
+    (other) => other !== document && textAt(other.value, 'kind') === 'BackupStorage',
+  );
   if (storages.length > 0)
     return { document: value, pendingSecrets, pendingStorages: storages.map((storage) => storage.value) };
   return pendingSecrets.length === 0 ? value : { document: value, pendingSecrets };

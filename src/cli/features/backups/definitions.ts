@@ -34,14 +34,11 @@ export function backupCommands(program: CliCommand): void {
     .waits(FINISH, '24h')
     .option('--name <name>', 'name of the Backup (default: generated)')
     .option('--storage <name>', 'BackupStorage (default: spec.backup.storage)')
-    .option(
-      '--type <type>',
-      'snapshot, logical or physical (default: snapshot with a recovery window, otherwise logical)',
-    )
+    .option('--type <type>', 'snapshot, or logical or physical, which are not encrypted (default: snapshot)')
     .option('--compression <algorithm>', 'compression (default: spec.backup.compression)')
     .option('--expire-after <duration>', 'delete the backup after this time, such as 30d')
     .examples(
-      'belay backup create orders --type snapshot',
+      'belay backup create orders',
       'belay backup create orders --name before-migration --expire-after 30d',
     )
     .run(action('createBackup'));

@@ -23,7 +23,7 @@ const SHARDED = {
   configServerCount: 3,
   mongosCount: 1,
 };
-const NO_WINDOW = { recoveryWindow: undefined };
+const NO_WINDOW = { recoveryWindow: undefined, schedules: [] };
 const orders = (backup = {}, spec: object = { type: 'ReplicaSet', members: 3 }): object =>
   documentOf('MongoDB', 'orders', { ...spec, backup: { storage: 'main', recoveryWindow: '14d', ...backup } });
 
@@ -66,12 +66,16 @@ test('one file in any order adds the password, the window and a snapshot', async
   expect(await specOf('Backup', 'manual')).toMatchObject({ type: 'snapshot' });
 });
 
-test('the default type follows the window, and an existing Backup keeps its type', async () => {
+test('the default type is snapshot, and an existing Backup keeps its type', async () => {
   const schedules = [
     { name: 'a', cron: '@daily' },
     { name: 'b', cron: '@daily', type: 'logical' },
   ];
-  await apply(ENCRYPTED, orders(NO_WINDOW), BACKUP);
+  await apply(
+    ENCRYPTED,
+    orders(NO_WINDOW),
+    documentOf('Backup', 'manual', { ...OF_ORDERS, type: 'logical' }),
+  );
   expect(await apply(orders({ schedules }), BACKUP)).toMatchObject({ code: 0 });
   expect(await specOf('Backup', 'manual')).toMatchObject({ type: 'logical' });
   expect(await specOf('MongoDB', 'orders')).toMatchObject({
@@ -83,7 +87,7 @@ test.each([
   [4, 'interruption: Allowed', {}, { type: 'Standalone' }],
   [4, 'on the only member', { maxWriteStall: '5s' }, { type: 'Standalone' }],
   [4, 'writes to orders-s1', {}, { ...SHARDED, shardOverrides: [{ shardIndexes: [1], members: 1 }] }],
-  [4, 'use schedules and pitr', {}, { ...SHARDED, version: '6.0.16' }],
+  [4, 'add a schedule with type: logical', {}, { ...SHARDED, version: '6.0.16' }],
   [0, '', { enabled: false }, { type: 'Standalone' }],
   [0, 'm means minutes', { recoveryWindow: '6m' }, SHARDED],
   [0, 'no effect without recoveryWindow', { ...NO_WINDOW, archiveInterval: '5s' }, undefined],

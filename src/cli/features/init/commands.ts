@@ -7,6 +7,7 @@ import { commandLine } from '../../../base/commandLine.ts';
 import { ignoring, permanent, usage } from '../../../base/error.ts';
 import { definedFields } from '../../../base/records.ts';
 import { isDnsLabel, validate } from '../../../model/index.ts';
+import { DEFAULT_WINDOW } from '../../../model/kinds/backupDefaults.ts';
 import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/mongodb.ts';
 import { DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
 import { locate } from '../../core/connection/client.ts';
@@ -104,7 +105,7 @@ function databaseAndUser(
   [storage = '', copy]: readonly string[],
   options: Options,
 ): string[] {
-  const { version = DEFAULT_SERIES, disk = DEFAULT_VOLUME_SIZE, recoveryWindow = '14d' } = options;
+  const { version = DEFAULT_SERIES, disk = DEFAULT_VOLUME_SIZE, recoveryWindow = DEFAULT_WINDOW } = options;
   return [
     databaseDocument(target, { ...size, version, disk, storage, copy, recoveryWindow }),
     userDocument(target),

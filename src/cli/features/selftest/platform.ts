@@ -57,6 +57,9 @@ function firstVersionSpec(request: Request): Loose {
     : { version: earlier };
 }
 
+/** Asks for PBM in place of a recovery window. It is due once in four years. */
+const PBM_SCHEDULE = { name: 'rare', cron: '0 0 29 2 *', type: 'logical' } as const;
+
 export const commonSpec = (request: Request): Loose => ({
   type: 'ReplicaSet',
   members: 3,
@@ -66,7 +69,7 @@ export const commonSpec = (request: Request): Loose => ({
     storage: request.storage,
     ...(request.archive
       ? { recoveryWindow: '1d', archiveInterval: '2s' }
-      : { pitr: { enabled: true, oplogSpan: '5s' } }),
+      : { pitr: { enabled: true, oplogSpan: '5s' }, schedules: [PBM_SCHEDULE] }),
     ...(request.online && { snapshotMethod: 'Online' }),
   },
 });

@@ -20,7 +20,7 @@ export function backupOf(cluster: string, backup: Field): { policy?: Loose; stor
   const used = new Set([main]);
   const tasks = backup.at('tasks').items().filter(isEnabled);
   const schedules = tasks.map((task) => {
-    const [name, storage] = [task.at('name'), task.at('storageName')];
+    const [name, storage, type] = [task.at('name'), task.at('storageName'), task.at('type')];
     const key = storage.text() ?? main;
     if (storage.isSet && !storages.has(key))
       storage.refuse('must be the name of an entry in spec.backup.storages');
@@ -28,12 +28,14 @@ export function backupOf(cluster: string, backup: Field): { policy?: Loose; stor
     return {
       name: name.derive(name.isSet ? objectName(name.text() ?? '') : undefined),
       cron: task.at('schedule'),
-      type: task.at('type'),
+      type: type.derive(type.value ?? 'logical'),
       keep: retentionOf(task),
       storage: key === main ? undefined : storage.derive(nameOf(key)),
     };
   });
   const pitr = backup.at('pitr');
+  if (tasks.length === 0 && pitr.at('enabled').isTrue())
+    pitr.at('enabled').refuse('needs a base backup; add an enabled entry to spec.backup.tasks');
   return {
     policy: {
       storage: nameOf(main),

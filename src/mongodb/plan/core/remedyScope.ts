@@ -2,6 +2,7 @@
 import { belay } from '../../../base/commandLine.ts';
 import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { type Remedy, type RemedyScope, remedyCommand, remedyText } from '../../../model/remedies/remedy.ts';
+import { namesPbm } from './activity/backup.ts';
 import type { Block } from './decisions.ts';
 import type { Desired } from './types.ts';
 
@@ -33,7 +34,7 @@ export const backUpText = (desired: Desired, snapshot = false): string | null =>
   remedyCommand(
     {
       action: 'CreateBackup',
-      backupType: snapshot || desired.backup?.continuous ? 'snapshot' : 'logical',
+      backupType: snapshot || !namesPbm(desired) ? 'snapshot' : 'logical',
       description: '',
     },
     scopeOf(desired),

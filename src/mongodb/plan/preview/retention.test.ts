@@ -40,3 +40,36 @@ test.each<[Keep, string | undefined]>([
   Object.assign(f, { storage: {}, desired });
   expect(f.expired()).toEqual(expected?.match(/daily-\d/g) ?? []);
 });
+
+test('a file of 0.7.0, whose schedules now take snapshots in a window, loses no backup and no time', () => {
+  const f = history();
+  f.add('base', 'Succeeded', { schedule: '@base' });
+  const own = f.desired.backup!;
+  const backup = {
+    ...own,
+    schedules: own.schedules.map((each) => ({ ...each, type: 'snapshot' as const })),
+    continuous: { window: 14 * DAY, interval: SECOND },
+  };
+  expect(retentionLoss(f.scene(), { ...f.desired, backup })).toBeUndefined();
+});
+
+test("a new window's first daily snapshot does not expire the base backups from before it", () => {
+  const daily = { name: '@daily', cron: '0 2 * * *', type: 'snapshot', keep: 1 } as const;
+  const f = new BackupFixture({
+    pitr: true,
+    schedules: [daily],
+    continuous: { window: 14 * DAY, interval: SECOND },
+  });
+  f.add('base', 'Succeeded', { schedule: '@base' });
+  const takeDaily = (name: string): void => {
+    f.now += DAY;
+    f.add(name, 'Succeeded', { schedule: '@daily', type: 'snapshot' });
+    f.backups = f.backups.map((each) =>
+      each.name === name ? { ...each, status: { ...each.status, continuous: true } } : each,
+    );
+  };
+  for (let day = 0; day < 14; day++) takeDaily(`day${day}`);
+  expect(f.expired()).toEqual([]);
+  for (let day = 14; day < 17; day++) takeDaily(`day${day}`);
+  expect(f.expired()).toContain('base');
+});

@@ -15,6 +15,7 @@ import {
   type ShardedClusterSpec,
   WEEKDAYS,
 } from '../../../model/index.ts';
+import { hasOldDefaults } from '../../../model/kinds/backupDefaults.ts';
 import { namedSource } from '../../../model/kinds/dataSource.ts';
 import { parallelShardsOf } from '../../../model/kinds/parallelShards.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
@@ -109,6 +110,7 @@ export function desiredFrom(source: DesiredSource): Desired {
         ? null
         : { keepVolumes: false, ...keepsBackups(metadata.annotations) },
     ...desiredBackup(spec, metadata.name),
+    ...(hasOldDefaults(source) && { oldBackupDefaults: true }),
     ...initialSyncOf(spec),
     ...desiredExposure(spec),
     ...(spec.dataAccess?.enabled ? { dataAccess: spec.dataAccess } : {}),

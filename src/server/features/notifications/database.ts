@@ -53,7 +53,7 @@ export function backUp(database: Database): readonly AlertRemedy[] {
   const { object, status } = database;
   const usesSnapshots =
     status.backup?.lastSnapshot !== undefined ||
-    object.spec.backup?.schedules.some(({ type }) => type === 'snapshot');
+    object.spec.backup?.schedules?.some(({ type }) => type === 'snapshot');
   return [
     describe(database, 'find the cause in the BackupReady condition and the events'),
     remedy('then take a backup', backUpText(desiredFrom(object), usesSnapshots)),

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { PBM_SCHEDULES } from '../../../../test/support/pbmSchedules.ts';
 import { makeApi, orders } from '../../../../test/support/server/rig.ts';
 import { MINUTE } from '../../../base/units.ts';
 
@@ -14,8 +15,8 @@ test('the plans of an upgrade to 9.0 and of its FCV warn about logical backups',
   };
   const spec = { type: 'Filesystem', path: '/backups' };
   await apply({ apiVersion: 'belay.dev/v1', kind: 'BackupStorage', metadata: { name: 'disk' }, spec });
-  await apply(orders({ backup: { storage: 'disk' } }));
-  const upgrade = orders({ backup: { storage: 'disk' }, version: '9.0.8' });
+  await apply(orders({ backup: { storage: 'disk', schedules: PBM_SCHEDULES } }));
+  const upgrade = orders({ backup: { storage: 'disk', schedules: PBM_SCHEDULES }, version: '9.0.8' });
   const planned = await call('POST', '/api/v1/apply?dryRun=plan', { body: upgrade });
   expect(planned.body.warnings, planned.text).toContainEqual(WARNING);
   await apply(upgrade);

@@ -3,6 +3,7 @@
 import { belay } from '../../../base/commandLine.ts';
 import { DAY, formatCount, HOUR, type Millis } from '../../../base/units.ts';
 import { needsAttention, nextSteps, summarize } from '../../../model/display/summary.ts';
+import { DEFAULT_WINDOW } from '../../../model/kinds/backupDefaults.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
 import { AUTO_LIMIT, DEFAULT_LIMIT } from '../../../model/kinds/drill.ts';
 import { windowStorages } from '../../../model/kinds/recoveryWindow.ts';
@@ -184,7 +185,7 @@ function enableWindow(database: Database, installation: Installation): Failure {
   const { spec } = database;
   const own = storageOf(database, installation, spec.backup?.storage);
   const isUsable = own?.spec.encryption !== undefined && !installation.passwordFlaws.has(own);
-  const recoveryWindow = spec.backup?.recoveryWindow ?? '14d';
+  const recoveryWindow = spec.backup?.recoveryWindow ?? DEFAULT_WINDOW;
   const use = (storage: string): string =>
     patch(database, { backup: { ...(spec.backup && { enabled: true }), storage, recoveryWindow } });
   return {

@@ -7,6 +7,11 @@ import { Secret } from '../../../base/secret.ts';
 import { formatList, formatMoment } from '../../../base/units.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
+import {
+  dependsOnOldDefaults,
+  getsDefaultWindow,
+  OLD_DEFAULTS,
+} from '../../../model/kinds/backupDefaults.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
@@ -194,11 +199,15 @@ function lostDocument(
     return { document: { ...record.database, spec }, notes };
   }
   const deleted = deletedSourceOf(backup.listed.existing?.metadata.annotations);
-  if (deleted !== undefined)
-    return { document: { metadata: { labels: deleted.labels }, spec: deleted.spec }, notes };
+  if (deleted !== undefined) {
+    // A stored spec lacks its default window only if 0.7.0 stored it.
+    const annotations = getsDefaultWindow(deleted.spec['backup']) ? OLD_DEFAULTS : {};
+    return { document: { metadata: { labels: deleted.labels, annotations }, spec: deleted.spec }, notes };
+  }
   const spec = specWithoutRecord(name, { type: backup.listed.spec.type, status: backup.status });
   return {
-    document: { spec },
+    // The annotation raises an alert, because nobody has chosen backups on demand.
+    document: { metadata: { annotations: dependsOnOldDefaults(spec['backup']) ? OLD_DEFAULTS : {} }, spec },
     notes: [...notes, 'the spec is unknown, so review the defaults of its sizes, TLS and backups'],
   };
 }

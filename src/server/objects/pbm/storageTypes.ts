@@ -1,6 +1,7 @@
 /** Refuses documents that would need PBM on a storage that it cannot use. The planner reports a storage that is applied later. */
 import type { Problem } from '../../../base/error.ts';
 import type { ObjectKey, Store } from '../../../engine/store.ts';
+import { withBackupDefaults } from '../../../model/kinds/backupDefaults.ts';
 import { withoutPbmText, worksWithPbm } from '../../../model/kinds/storageTypes.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../../model/schema/paths.ts';
 
@@ -16,7 +17,9 @@ export async function storageTypeProblems(
   const spec = mapAt(document, 'spec');
   const name = textAt(spec, 'mongodbResourceRef', 'name') ?? '';
   const policy: Loose = mapAt(
-    kind === 'MongoDB' ? document : await store.get({ kind: 'MongoDB', namespace, name }),
+    kind === 'MongoDB'
+      ? withBackupDefaults(mapAt(document))
+      : await store.get({ kind: 'MongoDB', namespace, name }),
     'spec',
     'backup',
   );

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { admitted } from '../../../../test/support/effects/rig.ts';
+import { PBM_SCHEDULES } from '../../../../test/support/pbmSchedules.ts';
 import type { MongoDB } from '../../../model/index.ts';
 import { pbmProblems } from './versions.ts';
 
@@ -9,7 +10,7 @@ test('an upgrade that PBM cannot restore to a point in time names the field to t
       type: 'ReplicaSet',
       members: 1,
       version,
-      backup: { storage: 'disk', pitr: { enabled: true } },
+      backup: { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true } },
     });
   const key = { kind: 'MongoDB', namespace: 'default', name: 'orders' };
   const current = {

@@ -1,6 +1,6 @@
 /** What the other features know about a running backup. */
 
-import type { State } from '../types.ts';
+import type { Desired, State } from '../types.ts';
 
 /** The name of the running Backup, or of another job that must end before a restore begins. */
 export function runningBackup({ backup }: State): string | null {
@@ -54,3 +54,9 @@ export function withShardsArchived(state: State): State {
   const { removedShards: _, ...archive } = backup.archive;
   return { ...state, backup: { ...backup, archive } };
 }
+
+/** The spec asks for PBM's backups in place of a recovery window. Only then may Belay choose one, which is not encrypted. */
+export const namesPbm = ({ backup }: Pick<Desired, 'backup'>): boolean =>
+  backup !== undefined &&
+  backup.continuous === undefined &&
+  (backup.pitr || backup.schedules.some(({ type }) => type !== 'snapshot'));

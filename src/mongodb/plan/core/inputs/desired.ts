@@ -114,6 +114,8 @@ export interface Desired extends DesiredExposure {
   };
   /** Once it runs, a new database looks for earlier backups under its name. */
   readonly findsEarlierData?: true;
+  /** `backup` got its meaning from the defaults of 0.7.0. */
+  readonly oldBackupDefaults?: true;
   readonly deleting: null | {
     readonly keepVolumes: boolean;
     readonly keepBackups?: true;

@@ -90,7 +90,7 @@ function pbmFindings({ state, desired }: Cluster): readonly Finding[] {
   if (!ownsPbm(state)) return [pbmFinding(pbm, desired.backup, !isTakingOver(state))];
   if (desired.backup !== undefined && (desired.backup.pitr || !pbm.pitr)) return [];
   const [lost, field] = desired.backup
-    ? ['saves no oplog', 'spec.backup.pitr.enabled']
+    ? ['saves no oplog', 'spec.backup.recoveryWindow']
     : ['takes no backups', 'spec.backup'];
   const message = `Belay has replaced the replica set's own PBM, and ${lost}`;
   return [warning('ExistingPbm', message, `set ${field}`)];

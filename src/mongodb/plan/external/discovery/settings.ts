@@ -171,9 +171,9 @@ export function pbmFinding({ storage, pitr, agents }: ExistingPbm, policy?: Poli
     return warning(
       'ExistingPbm',
       `${message}; Belay leaves its configuration alone, and takes no backups`,
-      `to let Belay take the backups, set spec.backup with a storage${pitr ? ', pitr.enabled' : ''} and schedules, set ${REPLACE_FIELD} to true, and ${stop}`,
+      `to let Belay take the backups, set spec.backup.storage, set ${REPLACE_FIELD} to true, and ${stop}`,
     );
-  const oplog = pitr && !policy.pitr ? ', and saves no oplog without spec.backup.pitr.enabled' : '';
+  const oplog = pitr && !policy.pitr ? ', and saves no oplog without spec.backup.recoveryWindow' : '';
   return warning(
     'ExistingPbm',
     `${message}; Belay replaces its configuration when its agents have stopped${oplog}; its backups stay on that storage, and an abort puts the configuration back`,

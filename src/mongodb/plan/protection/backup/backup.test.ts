@@ -165,16 +165,30 @@ describe('retention', () => {
 });
 
 describe('after a restore', () => {
-  function restored(pitr: boolean): BackupFixture {
-    const f = new BackupFixture({ pitr });
+  function restored(pitr: boolean, type?: 'logical' | 'snapshot'): BackupFixture {
+    const schedules = type ? [{ name: 'rare', cron: '0 0 29 2 *', type, keep: 7 }] : [];
+    const f = new BackupFixture({ pitr, schedules });
     f.add('before', 'Succeeded');
     f.now += HOUR;
     f.state = { ...f.state, restore: { restoredAt: f.now } };
     return f;
   }
 
+  test('a database with backups on demand gets no base backup', () => {
+    expect(restored(false).steps()).toEqual([]);
+  });
+
+  test('no dump replaces a failing snapshot unless the spec names PBM', () => {
+    const f = restored(false, 'snapshot');
+    for (let attempt = 0; attempt < 4; attempt++) {
+      expect(f.perform()).toMatchObject([{ kind: 'createBackup', type: 'snapshot' }]);
+      f.add(f.backups.at(-1)!.name, 'Failed', { type: 'snapshot' });
+      f.now += HOUR;
+    }
+  });
+
   test('A11.3 one base backup is queued, also without point-in-time recovery', () => {
-    const f = restored(false);
+    const f = restored(false, 'logical');
     expect(f.perform()).toMatchObject([{ kind: 'createBackup', schedule: '@base' }]);
     expect(f.steps()).toMatchObject(STARTS);
     f.add(f.backups.at(-1)!.name, 'Succeeded');

@@ -32,10 +32,10 @@ export const millisOf = (text: string | undefined, otherwise: Millis = 0): Milli
 
 /** Empty if a schedule takes snapshots to that storage. The names spread the snapshots over the first six hours of the day. */
 function dailySnapshot(
-  { storage: main, schedules }: BackupPolicy,
+  { storage: main, schedules = [] }: BackupPolicy,
   database: string,
   copy?: string,
-): BackupPolicy['schedules'] {
+): DesiredBackup['schedules'] {
   if (schedules.some(({ type, storage = main }) => type === 'snapshot' && storage === (copy ?? main)))
     return [];
   const minutes = hash(database + (copy ?? '')) % 360;
@@ -46,7 +46,15 @@ function dailySnapshot(
 
 export function desiredBackup({ backup }: MongoDBSpec, name: string): { readonly backup?: DesiredBackup } {
   if (backup?.enabled !== true) return {};
-  const { enabled: _, pitr, recoveryWindow, archiveInterval, copies: listed = [], ...policy } = backup;
+  const {
+    enabled: _,
+    pitr,
+    recoveryWindow,
+    archiveInterval,
+    copies: listed = [],
+    schedules = [],
+    ...policy
+  } = backup;
   const oplogSpan = millisOf(pitr.oplogSpan, 10 * MINUTE);
   const window = millisOf(recoveryWindow, 0);
   const copies = listed.map((copy) => ({
@@ -58,11 +66,12 @@ export function desiredBackup({ backup }: MongoDBSpec, name: string): { readonly
   return {
     backup: {
       ...policy,
+      schedules,
       pitr: pitr.enabled,
       oplogSpan,
       ...(window > 0 && {
         pitr: true,
-        schedules: [...backup.schedules, ...daily],
+        schedules: [...schedules, ...daily],
         continuous: { window, interval, ...(copies.length > 0 && { copies }) },
       }),
     },

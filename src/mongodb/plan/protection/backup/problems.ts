@@ -7,7 +7,7 @@ import { manual } from '../../../../model/remedies/remedy.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import type { ConditionState, ProblemDraft, Report } from '../../core/problems.ts';
+import type { ProblemDraft, Report } from '../../core/problems.ts';
 import { isHandingOver } from '../../core/replicaSetState.ts';
 import { goodBackups, storageObstacle } from './catalog/backups.ts';
 import { catalogProblems } from './catalog/problems.ts';
@@ -18,7 +18,9 @@ import { deletionProblems } from './deletions.ts';
 import { isGivenUp, namedStorages } from './destinations.ts';
 import { methodProblems } from './methodTables.ts';
 import { mountObstacle } from './mounts.ts';
+import { oldDefaultProblems } from './oldDefaults.ts';
 import { databaseObstacle, notConfigured } from './queue.ts';
+import { isOnDemand } from './state.ts';
 import { isBackupAction } from './steps.ts';
 
 /** Every problem that holds, in the order of the table, and then the state of BackupReady without problems. */
@@ -39,6 +41,7 @@ export function backupReports(input: PlannerInput): readonly Report[] {
     ...methodProblems(input, isRunning),
     ...readBackProblems(input),
     ...conversionWarnings(input),
+    ...oldDefaultProblems(input),
     ...lockWarnings(input),
     ...(isRunning ? unfinishedChecks(input) : []),
   ].sort((a, b) => PROBLEM_CODES.indexOf(a.code) - PROBLEM_CODES.indexOf(b.code));
@@ -64,13 +67,17 @@ function withLastError({ state }: PlannerInput, problem: ProblemDraft): ProblemD
     : problem;
 }
 
-function readyCondition(input: PlannerInput): ConditionState {
+function readyCondition(input: PlannerInput): Report {
   const last = goodBackups(input).at(-1);
   const message =
     last === undefined
       ? 'no backup has been taken yet'
       : `the last good backup is ${last.name}, with data as of ${last.status.restoreTo}`;
-  return { type: 'BackupReady', status: 'True', reason: 'Configured', message };
+  if (!isOnDemand(input)) return { type: 'BackupReady', status: 'True', reason: 'Configured', message };
+  const unscheduled = `${message}, and none is scheduled`;
+  return last === undefined
+    ? { code: 'NothingBackedUp', message: unscheduled }
+    : { type: 'BackupReady', status: 'True', reason: 'OnDemand', message: unscheduled };
 }
 
 function storageProblems(input: PlannerInput): readonly ProblemDraft[] {

@@ -61,6 +61,10 @@ export function policyOf({ desired, state }: PlannerInput): DesiredBackup | unde
 export const isContinuous = ({ desired }: Pick<PlannerInput, 'desired'>): boolean =>
   desired.backup?.continuous !== undefined;
 
+/** Nothing takes backups unless a user asks for one. */
+export const isOnDemand = ({ desired: { backup } }: Pick<PlannerInput, 'desired'>): boolean =>
+  backup !== undefined && !backup.pitr && backup.schedules.length === 0;
+
 export const managedUsersOf = ({ users }: State): readonly string[] =>
   users.flatMap(({ db, username, unproven }) => (unproven ? [] : `${db}.${username}`));
 

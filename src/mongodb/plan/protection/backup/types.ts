@@ -26,14 +26,9 @@ export interface UnreportedBackup {
 export interface DesiredBackup
   extends Pick<
     BackupPolicy,
-    | 'storage'
-    | 'schedules'
-    | 'compression'
-    | 'snapshotMethod'
-    | 'maxWriteStall'
-    | 'replacePbmConfig'
-    | 'proof'
+    'storage' | 'compression' | 'snapshotMethod' | 'maxWriteStall' | 'replacePbmConfig' | 'proof'
   > {
+  readonly schedules: NonNullable<BackupPolicy['schedules']>;
   readonly pitr: boolean;
   readonly oplogSpan: Millis;
   /** The agents archive the oplog, instead of PBM. It implies `pitr`. */

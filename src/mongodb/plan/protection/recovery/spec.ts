@@ -1,6 +1,7 @@
 /** The spec with which a lost database returns. */
 
 import { formatList } from '../../../../base/units.ts';
+import { DEFAULT_WINDOW } from '../../../../model/kinds/backupDefaults.ts';
 import { isBackupsOnlySpec } from '../../../../model/kinds/backupsOnly.ts';
 import { destinationStorages } from '../../../../model/kinds/recoveryWindow.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../../../model/schema/paths.ts';
@@ -31,18 +32,21 @@ interface Adapted {
 }
 
 const DEFAULT_MEMBERS = 3;
-const DEFAULT_WINDOW = '14d';
 
 const without = (fields: Loose, ...names: readonly string[]): Loose =>
   Object.fromEntries(Object.entries(fields).filter(([name]) => !names.includes(name)));
 
 /** For a backup without a record: the little that it knows of its database. */
 export function specWithoutRecord(name: string, backup: Source): Loose {
-  const { source, storage, continuous } = backup.status;
+  const { source, storage } = backup.status;
   const set = source?.replicaSets.find(({ role }) => role === 'replicaSet')?.name ?? name;
   const fields = {
     ...(set !== name && { replicaSetName: set }),
-    backup: { storage, ...(continuous && { recoveryWindow: DEFAULT_WINDOW }) },
+    // Only a snapshot shows that the storage has a password.
+    backup: {
+      storage,
+      ...(backup.type === 'snapshot' ? { recoveryWindow: DEFAULT_WINDOW } : { schedules: [] }),
+    },
   };
   return specForBackup(backup, undefined, undefined, fields);
 }

@@ -1,5 +1,6 @@
 /** The data from before each restore, and when it is deleted. A later restore never deletes it. */
 
+import { namesPbm } from '../../core/activity/backup.ts';
 import { damageOf } from '../../core/activity/restore.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { hasIntactMembers, lacksVolume } from '../../core/damage.ts';
@@ -9,7 +10,6 @@ import type { State } from '../../core/types.ts';
 import { failingLocations, mainLocation } from '../backup/archive/archive.ts';
 import { backupsOf } from '../backup/catalog/backups.ts';
 import { destinationsOf } from '../backup/destinations.ts';
-import { isContinuous } from '../backup/state.ts';
 import { awaitsResume, hasPrimaries, isUnreachable, keptMember } from './members.ts';
 import { preparedDirectory } from './snapshots/preparation.ts';
 import { sourceOf } from './source.ts';
@@ -20,7 +20,8 @@ import type { ActiveRestore, KeptData, KeptDirectories } from './types.ts';
 export const safetyType = (
   input: Pick<PlannerInput, 'desired'>,
   { source }: Pick<ActiveRestore, 'source'>,
-): 'snapshot' | 'logical' => (isContinuous(input) && source?.snapshot !== undefined ? 'snapshot' : 'logical');
+): 'snapshot' | 'logical' =>
+  !namesPbm(input.desired) && source?.snapshot !== undefined ? 'snapshot' : 'logical';
 
 /** While the main storage fails, a copy takes the snapshot. The database's writes are blocked until it is done. */
 export function safetySpec(

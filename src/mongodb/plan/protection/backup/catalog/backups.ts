@@ -17,7 +17,7 @@ import {
 import { type PlannerInput, perInput } from '../../../core/planner.ts';
 import type { PlainCode, ProblemDraft } from '../../../core/problems.ts';
 import type { State } from '../../../core/types.ts';
-import { backupState, isContinuous, policyOf, withBackup } from '../state.ts';
+import { backupState, isContinuous, isOnDemand, policyOf, withBackup } from '../state.ts';
 import type { BackupRequest, BackupStatus, ObservedStorage } from '../types.ts';
 import { withProof } from './proofs.ts';
 import { timeOf, timeText } from './restorePoints.ts';
@@ -277,7 +277,11 @@ export const hasBase = (input: PlannerInput): boolean => baseBackups(input).leng
 export function needsBase(input: PlannerInput): boolean {
   const { state, desired } = input;
   const restored = (state.restore?.restoredAt ?? null) !== backupState(state).coveredRestore;
-  return desired.backup !== undefined && (desired.backup.pitr || restored) && !hasBase(input);
+  return (
+    desired.backup !== undefined &&
+    (desired.backup.pitr || (restored && !isOnDemand(input))) &&
+    !hasBase(input)
+  );
 }
 
 /** An automatic base backup has succeeded, and no storage check has found its files yet. */

@@ -4,7 +4,7 @@ import { formatMoment } from '../../../../../base/units.ts';
 import { codeFor } from '../../../../../model/kinds/problemTable.ts';
 import { notEncryptedText } from '../../../../../model/kinds/snapshotRules.ts';
 import { editSpec, manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
-import { isTakingSnapshot } from '../../../core/activity/backup.ts';
+import { isTakingSnapshot, namesPbm } from '../../../core/activity/backup.ts';
 import { awaitsCutover } from '../../../core/activity/migration.ts';
 import { awaitsClone } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
@@ -12,7 +12,7 @@ import { type PlainCode, type ProblemDraft, problem, problemsOf } from '../../..
 import { isResharding } from '../agents.ts';
 import { problemsOfEach, withoutGivenUp } from '../destinations.ts';
 import { oplogMethod, preferredType } from '../methods.ts';
-import { backupState, isContinuous } from '../state.ts';
+import { backupState, isContinuous, isOnDemand } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import {
   awaitsBaseCheck,
@@ -82,13 +82,10 @@ function noBackup(input: PlannerInput): readonly ProblemDraft[] {
   if (desired.deleting !== null || startingPoints(input).length > 0) return [];
   // The advice to take a backup would come before the restore of the data.
   if (isDataMissing(state) || state.searchesOwnData || awaitsClone(state) || awaitsCutover(state)) return [];
-  const isScheduled = desired.backup?.pitr || desired.backup?.schedules.length;
-  const message = `${desired.name} has no usable backup${isScheduled ? '' : ', and none is scheduled'}`;
-  const remedy = {
-    action: 'CreateBackup',
-    backupType: preferredType(input),
-    description: 'take a backup',
-  } as const;
+  const message = `${desired.name} has no usable backup${isOnDemand(input) ? ', and none is scheduled' : ''}`;
+  const backupType = preferredType(input);
+  const description = `take a backup${backupType === 'snapshot' ? '' : ', which is not encrypted'}`;
+  const remedy = { action: 'CreateBackup', backupType, description } as const;
   return [{ code: 'NoBackup', message, remedies: isTakingSnapshot(state) ? [] : [remedy] }];
 }
 
@@ -200,12 +197,18 @@ function awaitedBase({ state, desired }: PlannerInput): ProblemDraft {
   return problem('WaitingForBase', `waiting for a new base backup${meanwhile}`);
 }
 
-/** The method has given up. Its last attempts were logical backups. */
+/** The method has given up. */
 function failedBases(input: PlannerInput): readonly ProblemDraft[] {
   const attempts = backupState(input.state).base?.attempts ?? 0;
   if (attempts < oplogMethod(input).baseAttempts || unfinishedBackups(input).length > 0) return [];
   const message = `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${input.desired.backup?.storage} does`;
-  return [problem('BaseBackupFailed', message, ...newBackup(input, 'logical'))];
+  return [
+    problem(
+      'BaseBackupFailed',
+      message,
+      ...newBackup(input, namesPbm(input.desired) ? 'logical' : 'snapshot'),
+    ),
+  ];
 }
 
 const isExposed = (input: PlannerInput, backup: BackupRequest): boolean =>

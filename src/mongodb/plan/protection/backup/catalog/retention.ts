@@ -143,6 +143,11 @@ export function expiredOn(input: PlannerInput, { confirmed, held }: Safeguards):
   );
   const start = windowStart(input, confirmed);
   const window = recoveryWindow(input, confirmed);
+  // A new window also keeps the automatic backups from before it for its length.
+  const keptFrom = (backup: BackupRequest): Millis => {
+    if (window && hasArchive(backup)) return window.start;
+    return window && isContinuous(input) ? Math.min(start, window.start) : start;
+  };
   const continuations = live.filter(isContinuation);
   const expired = new Set([
     ...continuations.filter(
@@ -166,9 +171,7 @@ export function expiredOn(input: PlannerInput, { confirmed, held }: Safeguards):
       ),
     ]),
     ...storedBackups(input).filter(
-      (backup) =>
-        isAutomatic(backup.spec.schedule) &&
-        timeOf(backup.status.restoreTo) < (window && hasArchive(backup) ? window.start : start),
+      (backup) => isAutomatic(backup.spec.schedule) && timeOf(backup.status.restoreTo) < keptFrom(backup),
     ),
   ]);
   const kept = new Set([

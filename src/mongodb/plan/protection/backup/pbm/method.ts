@@ -3,7 +3,7 @@
 import type { Millis } from '../../../../../base/units.ts';
 import { SECOND } from '../../../../../base/units.ts';
 import { physicalBackupProblem } from '../../../../../model/kinds/backupRules.ts';
-import { isTakingSnapshot } from '../../../core/activity/backup.ts';
+import { isTakingSnapshot, namesPbm } from '../../../core/activity/backup.ts';
 import { hasDamagedFiles } from '../../../core/damage.ts';
 import { configRowOf, hasEnded, type MemberView } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
@@ -24,7 +24,7 @@ export const BASE_ATTEMPTS = 4;
 /** How long a base snapshot waits for a member that shows no sign of coming back. */
 const DOWN_MEMBER_WAIT: Millis = 20 * SECOND;
 
-/** A logical backup takes the place of a snapshot that keeps failing or cannot start. */
+/** If the spec names PBM, a logical backup takes the place of a snapshot that keeps failing or cannot start. */
 function nextBaseType(input: PlannerInput, storage: string): 'snapshot' | 'logical' | null {
   const { base, idleSince } = backupState(input.state);
   const { since = 0, attempts = 0 } = base ?? {};
@@ -35,6 +35,7 @@ function nextBaseType(input: PlannerInput, storage: string): 'snapshot' | 'logic
     storageNameOf(input, backup) === storage &&
     (!isSnapshot(backup) || canLock || isTakingSnapshot(input.state));
   if (unfinishedBackups(input).some(standsIn)) return null;
+  if (!namesPbm(input.desired)) return canLock && prefersSnapshots(input) ? 'snapshot' : null;
   if (!prefersSnapshots(input) || attempts >= BASE_ATTEMPTS / 2) return 'logical';
   if (canLock) return 'snapshot';
   const anyDown = input.all.some((view) => view.facts === null || hasEnded(view));

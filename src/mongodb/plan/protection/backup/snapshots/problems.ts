@@ -31,7 +31,7 @@ const LONG_LOCK: Millis = 5 * SECOND;
 const LOGICAL_BACKUP: Remedy = {
   action: 'CreateBackup',
   backupType: 'logical',
-  description: 'take a logical backup',
+  description: 'take a logical backup, which is not encrypted',
 };
 
 export function snapshotProblems(input: PlannerInput): readonly ProblemDraft[] {

@@ -75,6 +75,7 @@ function started(f = new BackupFixture()): BackupFixture {
 
 test('backups are not ready while the running snapshot cannot use its storage', () => {
   const f = started();
+  f.add('earlier', 'Succeeded');
   const progress = { stage: 'copying', doneBytes: 1, totalBytes: 2, storageError: 'refused' } as const;
   report(f, 'copying');
   expect(backupCondition(f.scene()).status).toBe('True');

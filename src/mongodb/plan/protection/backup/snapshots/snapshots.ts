@@ -3,7 +3,7 @@
 import { formatDuration, formatMoment, MINUTE, type Millis } from '../../../../../base/units.ts';
 import { noPasswordText, shardedSnapshotProblem } from '../../../../../model/kinds/snapshotRules.ts';
 import { isBackupsOnly } from '../../../core/activity/adoption.ts';
-import { sentJobs } from '../../../core/activity/backup.ts';
+import { namesPbm, sentJobs } from '../../../core/activity/backup.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { hasDamagedFiles, setMembers } from '../../../core/damage.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf } from '../../../core/interpret.ts';
@@ -286,9 +286,9 @@ export function schedulesSnapshots({ desired: { backup } }: PlannerInput): boole
 
 /**
  * Whether automatic and advised backups should be snapshots. Only they are encrypted with the storage's password. A sharded
- * cluster keeps its logical ones until a schedule asks for snapshots.
+ * cluster that names PBM keeps its logical ones until a schedule asks for snapshots.
  */
 export const prefersSnapshots = (input: PlannerInput): boolean =>
   storageOf(input, input.desired.backup?.storage)?.encrypted === true &&
-  (input.desired.sharded === null || schedulesSnapshots(input)) &&
+  (input.desired.sharded === null || !namesPbm(input.desired) || schedulesSnapshots(input)) &&
   canSnapshotToMain(input);

@@ -6,10 +6,12 @@ import { seriesOf } from '../../../../../model/index.ts';
 import { shardedSnapshotProblem } from '../../../../../model/kinds/snapshotRules.ts';
 import { compareSeries, upgradeStep } from '../../../../../model/mongodb/series.ts';
 import { JOB_MEMORY } from '../../../../../protocol/recovery.ts';
+import { namesPbm } from '../../../core/activity/backup.ts';
 import { awaitsClone, damageOf } from '../../../core/activity/restore.ts';
 import { type MemberView, majority } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { Desired, State } from '../../../core/types.ts';
+import { snapshotRefusal } from '../../backup/snapshots/snapshots.ts';
 import { NO_POLICY, whyNoBackup } from '../kept.ts';
 import { awaitsResume } from '../members.ts';
 import {
@@ -146,13 +148,20 @@ export function replayNotes(input: PlannerInput, load: Load): readonly string[] 
 const refused = (field: RestoreProblem['field'], message: string): Result<never, RestoreProblem> =>
   err({ field, message });
 
+function whyNoSnapshot(input: PlannerInput, storage: string): string | null {
+  const refusal = namesPbm(input.desired) ? null : snapshotRefusal(input, storage);
+  return refusal && `no safety backup can be taken: ${refusal.message}`;
+}
+
 function strategy(
   input: PlannerInput,
   { uid, time, previousData, skipChecks }: RestoreRequest,
   source: RestoreSource,
 ): Result<RestoreStrategy, RestoreProblem> {
   const { state } = input;
-  const noBackup = input.desired.backup ? whyNoBackup(input, true) : NO_POLICY;
+  const noBackup = input.desired.backup
+    ? (whyNoBackup(input, true) ?? whyNoSnapshot(input, input.desired.backup.storage))
+    : NO_POLICY;
   const preparation = preparationOf(state, uid);
   const load = { source, time, replayBytes: measuredReplay(preparation) };
   // A running preparation itself uses up the space.
