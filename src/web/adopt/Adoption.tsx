@@ -1,12 +1,14 @@
 /** The progress of an adoption, and the ways to end it. */
-import { Button } from '@mantine/core';
+import { Button, Checkbox } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import { navigate } from 'wouter/use-browser-location';
 import type { AdoptionStage } from '../../model/kinds/adoption.ts';
 import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
-import { deleteObject } from '../api/client.ts';
+import { textAt } from '../../model/schema/paths.ts';
+import { ApiError, at, call, deleteObject } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
+import type { ObjectName } from '../api/types.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
@@ -120,6 +122,8 @@ export function Adoption({ database }: DatabaseProps): ReactNode {
 }
 
 export function WatchActions({ database }: DatabaseProps): ReactNode {
+  const secret = textAt(database.spec, 'watch', 'secretRef', 'name');
+  const [deletesSecret, setDeletesSecret] = useState(true);
   const [deleting, setDeleting] = useState(false);
   return (
     <>
@@ -132,22 +136,45 @@ export function WatchActions({ database }: DatabaseProps): ReactNode {
         Stop watching…
       </Button>
       {deleting && (
-        <Removal database={database} title="Stop watching" onClose={() => setDeleting(false)}>
+        <Removal
+          database={database}
+          title="Stop watching"
+          secret={deletesSecret ? secret : undefined}
+          onClose={() => setDeleting(false)}
+        >
           The replica set stays as it is. Maintenance locks no longer take its members into account.
+          <Checkbox
+            label={`Also delete the Secret ${secret}`}
+            description="It has the connection string, with the password of the monitoring user."
+            checked={deletesSecret}
+            onChange={({ target }) => setDeletesSecret(target.checked)}
+          />
         </Removal>
       )}
     </>
   );
 }
 
+const deleteSecret = (secret: ObjectName): Promise<unknown> =>
+  call('DELETE namespaces/{ns}/secrets/{name}', at(secret)).catch((error) => {
+    if (!(error instanceof ApiError && error.status === 404)) throw error;
+  });
+
 function Removal({
   database: { metadata },
   title,
+  secret,
   onClose,
   children,
-}: DatabaseProps & { title: string; onClose: () => void; children: ReactNode }): ReactNode {
+}: DatabaseProps & {
+  title: string;
+  secret?: string | undefined;
+  onClose: () => void;
+  children: ReactNode;
+}): ReactNode {
   const remove = async (): Promise<void> => {
     await deleteObject('mongodb', metadata, { keepBackups: true });
+    if (secret !== undefined) await deleteSecret({ namespace: metadata.namespace, name: secret });
     navigate('/');
   };
   return (

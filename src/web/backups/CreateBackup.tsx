@@ -10,19 +10,16 @@ export function CreateBackup({ database, onClose }: DatabaseProps & { onClose: (
   const { metadata, spec } = database;
   const storages = useList('backupstorages', metadata.namespace).data;
   const [storage, setStorage] = useState(spec.backup?.storage ?? '');
-  const [chosen, setChosen] = useState<string>();
+  const [type, setType] = useState('snapshot');
   const encrypted = storages?.find((each) => each.metadata.name === storage)?.spec.encryption !== undefined;
   const noSnapshots =
-    versionProblem(database) ??
-    (encrypted ? null : 'Snapshots are faster to restore, and need a storage with a password.');
-  const types = Object.keys(BACKUP_METHODS).filter((each) => each !== 'snapshot' || noSnapshots === null);
-  const type = types.find((each) => each === chosen) ?? types[0] ?? '';
+    versionProblem(database) ?? (encrypted ? null : 'Snapshots need a storage with a password.');
   const hint = noSnapshots === null ? '' : ` ${noSnapshots}`;
   return (
     <FormDialog
       title={`Back up ${metadata.namespace}/${metadata.name}`}
       submit="Start backup"
-      disabled={storages === undefined}
+      disabled={storages === undefined || (type === 'snapshot' && noSnapshots !== null)}
       action={() => createObject('backups', metadata.namespace, jobOf('Backup', metadata, { type, storage }))}
       onClose={onClose}
     >
@@ -37,12 +34,12 @@ export function CreateBackup({ database, onClose }: DatabaseProps & { onClose: (
       <NativeSelect
         label="Method"
         description={BACKUP_METHODS[type] + hint}
-        data={types.map((value) => ({
+        data={Object.keys(BACKUP_METHODS).map((value) => ({
           value,
           label: value === 'snapshot' ? `${value} (recommended)` : value,
         }))}
         value={type}
-        onChange={(event) => setChosen(event.target.value)}
+        onChange={(event) => setType(event.target.value)}
       />
     </FormDialog>
   );

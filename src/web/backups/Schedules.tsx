@@ -11,7 +11,7 @@ import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Ago, Card, Empty, SmallButton, Table } from '../ui/parts.tsx';
 import { cronText } from './cronText.ts';
-import { canSnapshot, snapshotAdvice } from './snapshots.ts';
+import { snapshotAdvice } from './snapshots.ts';
 
 const PATH = 'spec.backup.schedules';
 const PRESETS = [
@@ -21,25 +21,22 @@ const PRESETS = [
   { name: 'monthly', cron: '0 4 1 * *', keep: 12 },
 ] as const;
 export const BACKUP_METHODS: Readonly<Record<string, string>> = {
-  snapshot: 'An incremental copy of the data files.',
-  logical: 'A dump of every document.',
-  physical: 'A full copy of the data files; Percona Server only.',
+  snapshot: 'An encrypted, incremental copy of the data files.',
+  logical: 'A dump of every document, not encrypted.',
+  physical: 'A full copy of the data files, not encrypted; Percona Server only.',
 };
 
 const schedulesOf = (document: unknown): readonly Loose[] =>
   listAt(document, ...PATH.split('.')).map((schedule) => mapAt(schedule));
 
-const defaultType = (document: unknown): string =>
-  windowOf(mapAt(document, 'spec')) ? 'snapshot' : 'logical';
-
-/** The first preset whose name is free, with snapshots if they can be taken. */
-export function newSchedule(document: unknown, storage: BackupStorage | undefined): Loose {
+/** The first preset whose name is free. */
+function newSchedule(document: unknown): Loose {
   const taken = schedulesOf(document).map((schedule) => schedule['name']);
   const { name, cron, keep } = PRESETS.find((preset) => !taken.includes(preset.name)) ?? {
     ...PRESETS[0],
     name: '',
   };
-  return { name, cron, type: canSnapshot(document, storage) ? 'snapshot' : defaultType(document), keep };
+  return { name, cron, type: 'snapshot', keep };
 }
 
 export function ScheduleFields({
@@ -56,6 +53,9 @@ export function ScheduleFields({
   const schedules = schedulesOf(document);
   const find = (name = textAt(document, 'spec', 'backup', 'storage')): BackupStorage | undefined =>
     storages.find(({ metadata }) => metadata.name === name);
+  // An empty list would ask for backups on demand only.
+  const remove = (index: number): void =>
+    set({ [PATH]: schedules.length > 1 ? schedules.filter((_, i) => i !== index) : undefined });
   const row = (schedule: Loose, index: number): ReactNode => {
     const bind = (field: string, parse = (text: string): unknown => text) => ({
       value: String(schedule[field] ?? ''),
@@ -65,7 +65,7 @@ export function ScheduleFields({
         set({ [PATH]: schedules.map((old, i) => (i === index ? changed : old)) });
       },
     });
-    const [type, storage] = [textAt(schedule, 'type') ?? defaultType(document), textAt(schedule, 'storage')];
+    const [type, storage] = [textAt(schedule, 'type') ?? 'snapshot', textAt(schedule, 'storage')];
     const advice = snapshotAdvice(document, find(storage));
     return (
       <fieldset className="fields schedule" key={index} aria-label={`Schedule ${index + 1}`}>
@@ -99,9 +99,7 @@ export function ScheduleFields({
           {...bind('type')}
           value={type}
         />
-        <SmallButton onClick={() => set({ [PATH]: schedules.filter((_, i) => i !== index) })}>
-          Remove schedule
-        </SmallButton>
+        <SmallButton onClick={() => remove(index)}>Remove schedule</SmallButton>
         <div className="muted small">{advice}</div>
       </fieldset>
     );
@@ -115,7 +113,7 @@ export function ScheduleFields({
         ))}
       </datalist>
       <div>
-        <SmallButton onClick={() => set({ [PATH]: [...schedules, newSchedule(document, find())] })}>
+        <SmallButton onClick={() => set({ [PATH]: [...schedules, newSchedule(document)] })}>
           Add schedule
         </SmallButton>
       </div>
@@ -127,7 +125,7 @@ export function Schedules({ database }: DatabaseProps): ReactNode {
   const { metadata, spec, status } = database;
   const { edit } = useRights(database);
   if (spec.backup === undefined) return null;
-  const { schedules, storage: main } = desiredBackup(spec, metadata.name).backup ?? spec.backup;
+  const { schedules = [], storage: main } = desiredBackup(spec, metadata.name).backup ?? spec.backup;
   return (
     <Card
       title="Schedules"

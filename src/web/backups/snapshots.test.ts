@@ -1,20 +1,19 @@
 import { expect, test } from 'vitest';
 import { MIB } from '../../base/units.ts';
 import type { BackupStorage } from '../api/types.ts';
-import { canSnapshot, snapshotAdvice, snapshotCost } from './snapshots.ts';
+import { snapshotAdvice, snapshotCost } from './snapshots.ts';
 
 const STORAGE = { spec: { encryption: { passwordSecretKeyRef: { name: 'password' } } } } as BackupStorage;
 const SHARDED = { type: 'ShardedCluster', version: '8.0.23', mongodsPerShardCount: 3, configServerCount: 3 };
 
 test.each([
-  [{}, true, /^Snapshots are recommended\.$/],
-  [{ configServerCount: 1 }, false, /need three members/],
-  [{ mongodsPerShardCount: 1, maintenance: { interruption: 'Allowed' } }, true, /recommended\.$/],
-  [{ version: '6.0.16' }, false, /^Snapshots of a sharded cluster need MongoDB .*has 6.0.16\.$/],
-  [{ type: 'ReplicaSet', members: 3, version: '6.0.16' }, true, /recommended\.$/],
-])('snapshots are the default only where they would be accepted: %j', (change, accepted, advice) => {
+  [{}, /^Snapshots are recommended\.$/],
+  [{ configServerCount: 1 }, /need three members/],
+  [{ mongodsPerShardCount: 1, maintenance: { interruption: 'Allowed' } }, /recommended\.$/],
+  [{ version: '6.0.16' }, /^Snapshots of a sharded cluster need MongoDB .*has 6.0.16\.$/],
+  [{ type: 'ReplicaSet', members: 3, version: '6.0.16' }, /recommended\.$/],
+])('the advice names what snapshots need: %j', (change, advice) => {
   const document = { spec: { ...SHARDED, ...change } };
-  expect(canSnapshot(document, STORAGE)).toBe(accepted);
   expect(snapshotAdvice(document, STORAGE)).toMatch(advice);
 });
 

@@ -28,9 +28,6 @@ function snapshotNeed(document: unknown, storage: BackupStorage | undefined): st
     : null;
 }
 
-export const canSnapshot = (document: unknown, storage: BackupStorage | undefined): boolean =>
-  (versionProblem(document) ?? snapshotNeed(document, storage)) === null;
-
 export function snapshotAdvice(document: unknown, storage: BackupStorage | undefined): string {
   const need = snapshotNeed(document, storage);
   return versionProblem(document) ?? `Snapshots are recommended${need === null ? '' : `, and need ${need}`}.`;

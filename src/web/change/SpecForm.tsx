@@ -4,14 +4,13 @@ import { Checkbox, Divider, NativeSelect, TextInput } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import type { ReactNode } from 'react';
 import type { Problem } from '../../base/error.ts';
-import { WINDOW_FIELD } from '../../model/kinds/recoveryWindow.ts';
+import { DEFAULT_WINDOW, schedulesPbm, withBackupDefaults } from '../../model/kinds/backupDefaults.ts';
+import { WINDOW_FIELD, windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { SUPPORTED_SERIES } from '../../model/mongodb/series.ts';
-import { type Loose, textAt, valueAt } from '../../model/schema/paths.ts';
+import { type Loose, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import { useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
-import type { BackupStorage } from '../api/types.ts';
-import { newSchedule, ScheduleFields } from '../backups/Schedules.tsx';
-import { canSnapshot } from '../backups/snapshots.ts';
+import { ScheduleFields } from '../backups/Schedules.tsx';
 import { TYPE_OPTIONS } from '../ui/format.ts';
 
 const COUNTS = [
@@ -21,11 +20,6 @@ const COUNTS = [
   { type: 'ShardedCluster', path: 'spec.configServerCount', label: 'Config servers', initial: 3 },
   { type: 'ShardedCluster', path: 'spec.mongosCount', label: 'Routers', initial: 2 },
 ];
-/** Either policy takes the first backup at once. */
-const newPolicy = (document: unknown, storage: BackupStorage | undefined): Loose =>
-  canSnapshot(document, storage)
-    ? { [WINDOW_FIELD]: '14d' }
-    : { 'spec.backup.schedules': [newSchedule(document, storage)], 'spec.backup.pitr.enabled': true };
 
 interface Props {
   readonly document: unknown;
@@ -55,6 +49,7 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
     ),
   });
   const storage = textAt(document, 'spec', 'backup', 'storage');
+  const getsWindow = windowOf(withBackupDefaults(mapAt(document))['spec']) !== undefined;
   const storageNames = new Set([
     ...(storages.data ?? []).map(({ metadata }) => metadata.name),
     ...(storage ? [storage] : []),
@@ -115,11 +110,8 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
           name
             ? {
                 'spec.backup.storage': name,
-                ...(!storage &&
-                  newPolicy(
-                    document,
-                    storages.data?.find(({ metadata }) => metadata.name === name),
-                  )),
+                // Written out, so that it stays if a logical schedule is added.
+                ...(!storage && { [WINDOW_FIELD]: DEFAULT_WINDOW }),
               }
             : { 'spec.backup': undefined },
         )}
@@ -129,11 +121,12 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
           <TextInput
             label="Recovery window"
             description="Any moment of this period can be restored, from encrypted snapshots and oplog. Snapshots are daily, unless you schedule them."
-            placeholder="such as 14d"
+            placeholder={getsWindow ? DEFAULT_WINDOW : 'none'}
             {...bind(WINDOW_FIELD)}
           />
           <ScheduleFields document={document} storages={storages.data ?? []} problems={problems} set={set} />
-          {(at(WINDOW_FIELD) === undefined || at('spec.backup.pitr.enabled') === true) && (
+          {((at(WINDOW_FIELD) === undefined && schedulesPbm(at('spec.backup'))) ||
+            at('spec.backup.pitr.enabled') === true) && (
             <Checkbox
               label="Point-in-time recovery"
               description="Without a window, PBM saves the oplog, unencrypted."

@@ -137,7 +137,12 @@ function Users({ database }: DatabaseProps): ReactNode {
       </Loaded>
       {reveal.data && (
         <Dialog title={`Credentials of ${reveal.variables}`} onClose={reveal.reset}>
-          <ConnectionStrings database={database} connection={reveal.data} user={reveal.variables} />
+          <ConnectionStrings
+            database={database}
+            connection={reveal.data}
+            user={reveal.variables}
+            roles={users.data?.items.find(({ metadata }) => metadata.name === reveal.variables)?.spec.roles}
+          />
           {reveal.data.password !== undefined && <Shell database={database} user={reveal.variables} />}
           <div className="muted">This read is recorded in the audit log.</div>
         </Dialog>

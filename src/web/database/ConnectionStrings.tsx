@@ -2,7 +2,9 @@ import type { ReactNode } from 'react';
 import type { Connection } from '../../api/connections.ts';
 import { belay } from '../../base/commandLine.ts';
 import { at, call, useAction } from '../api/client.ts';
+import type { MongoDBUser } from '../api/types.ts';
 import { Copyable, Empty, Failure, SmallButton } from '../ui/parts.tsx';
+import { withDefaultDatabase } from './defaultDatabase.ts';
 import type { DatabaseProps } from './rights.ts';
 
 /** The strings name the files that a client needs, relative to its working directory. */
@@ -10,7 +12,12 @@ export function ConnectionStrings({
   database: { metadata },
   connection: { connectionString, publicConnectionString },
   user,
-}: DatabaseProps & { connection: Partial<Connection>; user?: string }): ReactNode {
+  roles = [],
+}: DatabaseProps & {
+  connection: Partial<Connection>;
+  user?: string;
+  roles?: MongoDBUser['spec']['roles'] | undefined;
+}): ReactNode {
   const caFile = `${metadata.name}-ca.pem`;
   const download = useAction(async () => {
     const { caPem } = await call('GET namespaces/{ns}/mongodb/{name}/connection', at(metadata));
@@ -25,11 +32,11 @@ export function ConnectionStrings({
       : uri;
   return (
     <>
-      <Copyable text={withFiles(connectionString)} />
+      <Copyable text={withFiles(withDefaultDatabase(connectionString, roles))} />
       {publicConnectionString && (
         <>
           <h3>From outside</h3>
-          <Copyable text={withFiles(publicConnectionString)} />
+          <Copyable text={withFiles(withDefaultDatabase(publicConnectionString, roles))} />
         </>
       )}
       {connectionString.includes('tls=true') && (

@@ -13,6 +13,7 @@ import { at, call, deleteObject, useAction, useRelated } from '../api/client.ts'
 import type { Rehearsal } from '../api/types.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { Shape } from '../database/Shape.tsx';
+import { FormDialog } from '../ui/FormDialog.tsx';
 import { capitalize, type Tone } from '../ui/format.ts';
 import { Ago, byUid, Card, Empty, Failure, Loaded, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
 import { RehearsalForm } from './RehearsalForm.tsx';
@@ -32,11 +33,9 @@ export function Rehearsals({ database }: DatabaseProps): ReactNode {
   // The choice ends when a newer rehearsal appears.
   const [chosen, setChosen] = useState<{ uid: string; newest: string }>();
   const query = useRelated(database.metadata, 'Rehearsal');
-  const end = useAction(
-    ({ metadata, status }: Rehearsal): Promise<unknown> =>
-      isRehearsalOpen(status)
-        ? call('POST namespaces/{ns}/rehearsals/{name}/cancel', at(metadata))
-        : deleteObject('rehearsals', metadata),
+  const [deleting, setDeleting] = useState<Rehearsal>();
+  const cancel = useAction(({ metadata }: Rehearsal) =>
+    call('POST namespaces/{ns}/rehearsals/{name}/cancel', at(metadata)),
   );
   if (database.spec.type === 'ShardedCluster')
     return (
@@ -60,7 +59,17 @@ export function Rehearsals({ database }: DatabaseProps): ReactNode {
                 operate && <SmallButton onClick={() => setCreating(true)}>Rehearse a change</SmallButton>
               }
             >
-              <Failure error={end.error} />
+              <Failure error={cancel.error} />
+              {deleting && (
+                <FormDialog
+                  title={`Delete rehearsal ${deleting.metadata.name}`}
+                  submit="Delete rehearsal"
+                  action={() => deleteObject('rehearsals', deleting.metadata)}
+                  onClose={() => setDeleting(undefined)}
+                >
+                  Its report is deleted permanently. The database does not change.
+                </FormDialog>
+              )}
               {creating && <RehearsalForm database={database} onClose={() => setCreating(false)} />}
               <Table
                 rows={items}
@@ -90,7 +99,11 @@ export function Rehearsals({ database }: DatabaseProps): ReactNode {
                         Show
                       </SmallButton>
                       {operate && (
-                        <SmallButton onClick={() => end.mutate(row)}>
+                        <SmallButton
+                          onClick={() =>
+                            isRehearsalOpen(row.status) ? cancel.mutate(row) : setDeleting(row)
+                          }
+                        >
                           {isRehearsalOpen(row.status) ? 'Cancel' : 'Delete'}
                         </SmallButton>
                       )}

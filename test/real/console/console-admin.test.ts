@@ -139,7 +139,9 @@ test('the connection strings work as copied, with the downloaded CA', { timeout:
   await page.getByLabel('Password').fill(PASSWORD);
   await submit('Set password');
   await sees(/^Ready$/, row('app'));
-  expect(await login(await credentials('app'))).toBe('readWrite@shop');
+  const uri = await credentials('app');
+  expect(uri).toContain('/shop?');
+  expect(await login(uri)).toBe('readWrite@shop');
   expect(decodeURIComponent((await orders.login('orders-app')).connectionString)).toContain(PASSWORD);
   await check('credentials');
   await close();
@@ -311,8 +313,8 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
   });
   await page.goto('/databases/default/orders/configuration');
   await page.getByLabel('Backup storage').selectOption('local');
-  await sees('need a storage with a password');
-  expect(await page.getByLabel('Method').inputValue()).toBe('logical');
+  await sees('local has no password');
+  expect(await page.getByLabel('Method').count()).toBe(0);
   await button('Discard edits').click();
   await page.goto('/databases/default/orders/backups');
   await button('Enable snapshots').click();
@@ -321,8 +323,10 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
   await submit('Set password');
 
   await page.goto('/databases/default/orders/configuration');
-  await page.getByLabel('Allow downtime').check();
   await page.getByLabel('Backup storage').selectOption('local');
+  await sees('would stall while a snapshot');
+  await page.getByLabel('Allow downtime').check();
+  expect(await page.getByLabel('Method').count()).toBe(0);
   expect(await page.getByLabel('Recovery window').inputValue()).toBe('14d');
   await button('Add schedule').click();
   await button('Add schedule').click();

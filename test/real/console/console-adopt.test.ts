@@ -99,6 +99,21 @@ test('a set is only backed up, and deleting the database leaves it as it was', {
   expect(await set.states()).toEqual({ [set.member(0).host]: 'PRIMARY' });
 });
 
+test('Stop watching also deletes the connection string', async () => {
+  await page.goto('/adopt?name=watched');
+  await page.getByLabel(/^Connection string/).fill(set.uri(MONITOR));
+  await page.getByLabel('Only watch it').check();
+  await button('Discover').click();
+  await button('Apply plan').click();
+  await page.waitForURL(/\/activity$/);
+  expect(await stack.run('get', 'secrets')).toContain('watched-watch');
+  await button('Stop watching…').click();
+  await button('Stop watching').click();
+  await link('Adopt a replica set').waitFor();
+  await stack.untilGone('watched');
+  expect(await stack.run('get', 'secrets')).not.toContain('watched-watch');
+});
+
 test('a blocker is shown with its fix, and the set can be watched instead', async () => {
   await link('Adopt a replica set').click();
   await page.getByLabel('Name in Belay').fill('orders');

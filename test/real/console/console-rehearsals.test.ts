@@ -106,6 +106,9 @@ test('a rehearsal is cancelled, and another ends with its database', async () =>
   await start('30m', 'sampling commands');
   await button('Cancel').click();
   await sees('cancelled on request');
+  await button('Delete').first().click();
+  await button('Delete rehearsal').click();
+  await page.getByText('cancelled on request').waitFor({ state: 'detached' });
   await button('Rehearse a change').click();
   await start('30m', 'sampling commands');
   await page.goto('about:blank');

@@ -116,7 +116,7 @@ test('the form creates a replica set and a user who can connect', async () => {
   await sees(/^Ready$/, region('Users'));
   await check('connect');
   await button('Show credentials').click();
-  await sees((await orders.login('orders-app')).connectionString);
+  await sees((await orders.login('orders-app')).connectionString.replace('/?', '/shop?'));
   await page.keyboard.press('Escape');
   await orders.withClient((client) => client.db('shop').collection('items').insertOne({ n: 1 }));
 });
@@ -214,6 +214,8 @@ test('backups are configured and one is taken', async () => {
   await sees('Change orders');
   await link('Backups').click();
   await button('Back up now').click();
+  expect(await button('Start backup').isDisabled()).toBe(true);
+  await page.getByLabel('Method').selectOption('logical');
   await button('Start backup').click();
   await sees('Succeeded', row('on request'));
 });
