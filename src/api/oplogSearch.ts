@@ -44,16 +44,14 @@ const report = named('DestructiveWrites', {
   ),
   percent: integer.describe('How much of the period has been read.'),
   items: list(item),
-  runs: list(run)
-    .exactOptional()
-    .describe(
-      'Similar writes to several collections. A run has the fields of its first write, and the count of all.',
-    ),
+  runs: list(run).describe(
+    'Similar writes to several collections. A run has the fields of its first write, and the count of all.',
+  ),
   swaps: list(swap)
     .exactOptional()
     .describe('The Restores that replaced collections. Their writes are not among the items.'),
   omitted: integer.describe('At least this many more are recurring, or beyond the limit.'),
-  recurring: integer.exactOptional().describe('How many of those are recurring.'),
+  recurring: integer.describe('How many of those are recurring.'),
   cut: object({ rows: integer, earliest: timestamp })
     .exactOptional()
     .describe('The runs and single writes that are beyond the limit.'),

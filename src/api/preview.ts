@@ -22,7 +22,7 @@ const step = named('PlanStep', {
   targets: list(text),
   detail: text,
   impact: text,
-  effect: effect.exactOptional().describe('What applications notice. For Other, read impact.'),
+  effect: effect.describe('What applications notice. For Other, read impact.'),
   reason: text,
   syncs: z.literal(true).exactOptional().describe('The step starts an initial sync.'),
   copies: number.nullable().exactOptional().describe('Size of that initial sync, in bytes.'),

@@ -24,13 +24,8 @@ export type ProductionCheck = z.output<typeof check>;
 
 const report = object({
   passed: flag.describe('No check failed.'),
-  checklist: z
-    .enum(['redundant', 'one-machine'])
-    .optional()
-    .describe('The checklist that applied. Absent before 0.6.0.'),
-  isOneMachine: flag
-    .optional()
-    .describe('There is one host, and every database is on it. Absent before 0.6.0.'),
+  checklist: z.enum(['redundant', 'one-machine']).describe('The checklist that applied.'),
+  isOneMachine: flag.describe('There is one host, and every database is on it.'),
   checks: list(check),
   unchecked: list(text).describe('Requirements that Belay cannot check.'),
 });

@@ -16,12 +16,12 @@ const POSITIONS = new Intl.Collator('en', { numeric: true });
 export const byPosition = (a: Pick<Row, 'position'>, b: Pick<Row, 'position'>): number =>
   POSITIONS.compare(a.position, b.position);
 
-/** The runs and the writes outside them, oldest first. Control planes before 0.6.0 report no runs. */
+/** The runs and the writes outside them, oldest first. */
 export function rowsOf<T extends Row>(report: {
   readonly items: readonly T[];
-  readonly runs?: readonly T[];
+  readonly runs: readonly T[];
 }): readonly T[] {
-  return [...report.items.filter(({ inRun }) => !inRun), ...(report.runs ?? [])].sort(byPosition);
+  return [...report.items.filter(({ inRun }) => !inRun), ...report.runs].sort(byPosition);
 }
 
 export const targetText = ({ namespace, collections }: Row): string =>

@@ -89,7 +89,7 @@ export function rehearsalFacts({
       report &&
       [
         !spec.sampling.secondaries && 'reads on secondaries',
-        // Older agents report no effects.
+        // The reports of earlier releases have no effects.
         report.effects === undefined && 'inserts, uniqueness, expiry',
         spec.version !== undefined && 'drivers, change streams, administrative commands',
         'bulkWrite, durations, concurrency',

@@ -98,8 +98,7 @@ async function save(scope: Scope, project: Project): Promise<void> {
   const conflict = stored && ownershipConflict(stored, header);
   if (conflict !== undefined) throw new Halt(conflict);
   const known = decodeSecret(stored)['version'] ?? '';
-  // An older control plane does not have this route.
-  const answer = await project.belay('GET belay/recoveryRecord', { query: { known } }).catch(ignoreNotFound);
+  const answer = await project.belay('GET belay/recoveryRecord', { query: { known } });
   const { version, record } = answer ?? {};
   if (version === undefined || record === undefined) return;
   // The record is already in base64.

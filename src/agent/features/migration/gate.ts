@@ -118,7 +118,7 @@ export async function prepareTarget(
   const { blocked, selection: previous, restarts = [] } = (await readGate(client)) ?? {};
   if (blocked) await confirmWriteBlock(client);
   else await blockEmptyTarget(claim);
-  // A control plane of 0.5.0 does not withhold these roles itself.
+  // A user that Belay 0.5.0 created still has these roles.
   const roles = WITHHELD_ROLES.databaseAdmin;
   await client.db('admin').command({ revokeRolesFromUser: 'databaseAdmin', roles, ...MAJORITY });
   const selection = JSON.stringify(selectionOf({ includeDatabases: include, excludeDatabases: exclude }));

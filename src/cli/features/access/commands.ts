@@ -75,11 +75,10 @@ export async function listTokens(context: Context, sessions: boolean): Promise<v
   const { items } = await context.client.call('GET tokens', { query: { sessions: sessions || undefined } });
   if (structured(context)) return printData(context, items);
   if (context.output === 'name') return items.forEach(({ id }) => void context.terminal.out(id));
-  const rows = items.map(({ id, name, grants, role, expiresAt, createdAt }) => [
+  const rows = items.map(({ id, name, grants, expiresAt, createdAt }) => [
     id,
     name,
-    // Older control planes report no grants.
-    grants ? formatGrants(grants) : (role ?? ''),
+    formatGrants(grants),
     expiresAt ?? 'never',
     age(createdAt, context.now()),
   ]);

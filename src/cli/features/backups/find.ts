@@ -132,16 +132,13 @@ function printCommands({ terminal }: Context, row: Row): void {
 }
 
 function printOmissions({ terminal }: Context, report: DestructiveWrites): void {
-  const { cut, omitted, recurring } = report;
+  const { cut, recurring } = report;
   const rows = rowsOf(report);
   if (cut)
     terminal.out(
       `Not shown: ${cutText(cut, rows)}; raise --limit, or narrow --since, --until or --collection.`,
     );
   if (recurring) terminal.out(`Not shown: ${recurring} recurring; --all lists them.`);
-  // Control planes before 0.6.0 report only the sum.
-  if (recurring === undefined && omitted > 0)
-    terminal.out(`Not shown: ${omitted} recurring or beyond the limit; see --all, --limit and --collection.`);
 }
 
 /** The last cell has any further words, so that a script finds the others by their number. */

@@ -6,9 +6,7 @@ import { inLine } from '../../core/output.ts';
 
 /** `belay doctor --production`. */
 export async function checkProduction(context: Context, allowOneMachine: boolean): Promise<void> {
-  // Earlier control planes refuse the parameter.
-  const query = allowOneMachine ? { allowOneMachine } : {};
-  const report = await context.client.call('GET production-checks', { query });
+  const report = await context.client.call('GET production-checks', { query: { allowOneMachine } });
   const failed = report.checks.filter(({ result }) => result === 'failed').length;
   const lines = [
     ...report.checks.flatMap(({ id, requirement, result, findings, omitted }) => [

@@ -88,19 +88,6 @@ test('a new key for an existing database needs no further step', async () => {
   expect((await adopt('--backups-only', report)).err).toContain('The database already exists');
 });
 
-test('a control plane that does not know the mode gets no takeover', async () => {
-  const problems = [{ path: 'backupsOnly', message: 'unknown field' }];
-  const refusal = (): Response =>
-    Response.json(
-      { code: 'Invalid', detail: 'the request has 1 problem', errors: problems },
-      { status: 422 },
-    );
-  expect(await adopt('--backups-only --storage plain', refusal)).toMatchObject({
-    out: '',
-    err: expect.stringContaining('too old for --backups-only'),
-  });
-});
-
 test('the list and the deletion say that Belay only backs the replica set up', async () => {
   const applied = await cli.belay(['apply', '-f', '-'], { stdin: JSON.stringify(BACKED_UP) });
   expect(applied.code, applied.err).toBe(0);

@@ -3,7 +3,6 @@
 import { parse } from 'yaml';
 import type { DiscoveryReport } from '../../../api/external.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { hasCode, refused } from '../../../base/error.ts';
 import { hasBlocker } from '../../../base/findings.ts';
 import { formatBytes } from '../../../base/units.ts';
 import { kubectl } from '../../../model/remedies/kubectl.ts';
@@ -33,7 +32,6 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   const body = {
     name,
     watch: options.watch === true,
-    // An older control plane refuses these fields.
     ...(options.kubernetes && { kubernetes: true }),
     ...(options.backupsOnly && {
       backupsOnly: { storage: storage?.name ?? options.storage, isNew: storage !== null },
@@ -45,9 +43,7 @@ export async function discover(context: Context, name: string, options: AdoptOpt
     clientPem: readFile('tlsCertificateKeyFile', optionOf(connectionString, 'tlsCertificateKeyFile')),
     saveSecrets: !options.dryRun,
   };
-  const report = await client
-    .call('POST namespaces/{ns}/discoveries', { params: { ns: namespace }, body })
-    .catch(explainOldControlPlane);
+  const report = await client.call('POST namespaces/{ns}/discoveries', { params: { ns: namespace }, body });
   const isBlocked = hasBlocker(report.findings);
   if (storage !== null && !isBlocked && !options.dryRun)
     writeSecrets(
@@ -63,12 +59,6 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   reportFindings(context, summaryLines(report), report.findings, () =>
     nextSteps(report, namespace, options, storage),
   );
-}
-
-function explainOldControlPlane(error: unknown): never {
-  if (hasCode(error, 'Invalid') && error.problems.some(({ path }) => path === 'backupsOnly'))
-    throw refused('the control plane is too old for --backups-only', 'upgrade it to 0.5.0 or later');
-  throw error;
 }
 
 function summaryLines({ replicaSet: set }: DiscoveryReport): readonly string[] {

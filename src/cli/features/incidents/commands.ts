@@ -1,7 +1,7 @@
 /** `belay incidents`, `belay incident` and `belay silence`. */
 import type { Incident, IncidentDetails } from '../../../api/incidents.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { asBelayError, usage } from '../../../base/error.ts';
+import { usage } from '../../../base/error.ts';
 import { DAY, formatLimit, formatMoment } from '../../../base/units.ts';
 import { crashText, impactText, shortTimeline, type TimelineRow } from '../../../model/display/incidents.ts';
 import { nextStepText } from '../../../model/display/summary.ts';
@@ -65,12 +65,11 @@ export async function incidentFields(context: Context, database: string): Promis
   const [silences, incidents] = await Promise.all([
     client.call('GET silences'),
     client.call('GET namespaces/{ns}/incidents', { params: { ns }, query }),
-    // An earlier control plane has neither route.
-  ]).catch((failure) => (asBelayError(failure).code === 'NotFound' ? [] : Promise.reject(failure)));
+  ]);
   const fields: [string, string][] = [];
-  const silenced = silences?.items.find((each) => each.namespace === ns && each.database === database);
+  const silenced = silences.items.find((each) => each.namespace === ns && each.database === database);
   if (silenced) fields.push(['Silenced', `until ${silenced.until}, by ${silenced.by}`]);
-  for (const incident of incidents?.items ?? []) {
+  for (const incident of incidents.items) {
     const { id, startedAt, endedAt } = incident;
     const time = endedAt ? `between ${startedAt} and ${endedAt}` : `since ${startedAt}`;
     fields.push(['Incident', `${impactText(incident)} ${time}: ${belay(ns, 'incident', 'show', id)}`]);

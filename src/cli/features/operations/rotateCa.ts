@@ -78,13 +78,8 @@ async function select(
   });
   const first = await read(name === undefined ? null : { namespace, name });
   if (!all) return [first];
-  if (first.status.skipped === undefined)
-    throw usage(
-      'this control plane does not support --all',
-      'upgrade it, or rotate the CA of each database by name',
-    );
   const others: Rotation[] = [];
-  for (const { reason, ...database } of first.status.skipped)
+  for (const { reason, ...database } of first.status.skipped ?? [])
     if (reason === 'OwnCA') others.push(await read(database));
   return [first, ...others];
 }

@@ -105,8 +105,6 @@ function durationLines(steps: readonly StepRow[]): readonly string[] {
 
 /** The impact of the whole plan on applications. */
 function effectOf(steps: PlanAnswer['steps']): string {
-  // An older control plane does not classify the steps.
-  if (steps.some(({ effect }) => effect === undefined)) return 'see their effects above';
   const count = (wanted: StepEffect): number => steps.filter(({ effect }) => effect === wanted).length;
   const members = (wanted: StepEffect): number =>
     steps.flatMap(({ effect, targets }) => (effect === wanted ? targets : [])).length;

@@ -174,8 +174,7 @@ function adviceText(
 function unusedText({ output }: Context, { indexes, missing, periodSeconds }: UnusedIndexReport): string {
   if (indexes.length === 0) return missing.length === 0 ? 'No unused indexes.' : '';
   const wide = output === 'wide';
-  // A control plane of an earlier release has no period.
-  const period = periodSeconds ? formatLimit(periodSeconds * SECOND) : undefined;
+  const period = formatLimit(periodSeconds * SECOND);
   const rows = indexes.map(({ namespace, name, key, usage, since, hidden, command = '' }) => [
     namespace,
     name,
@@ -190,7 +189,7 @@ function unusedText({ output }: Context, { indexes, missing, periodSeconds }: Un
       ? 'a member that did not answer may use it'
       : `not yet observed for ${period} without interruption`;
   return [
-    `Indexes without a known use${period ? ` in the last ${period}` : ''}:`,
+    `Indexes without a known use in the last ${period}:`,
     table(headings, rows),
     ...(indexes.some(({ usage }) => usage === 'unknown') ? [`unknown: ${unknown}.`] : []),
     ...indexes.flatMap(({ namespace, name, warning }) =>
