@@ -7,7 +7,8 @@ const CONDITIONS = {
   /** The replica set is starting, electing or changing its configuration. */
   notReady: [94, 109, 134, 216, 308, 358],
   timedOutOrKilled: [24, 50, 64, 262, 276, 11_601],
-  busy: [46, 112, 117, 215, 462, 12_586, 12_587],
+  /** With 107, `appendOplogNote` gives up on the global lock after a millisecond. */
+  busy: [46, 107, 112, 117, 215, 462, 12_586, 12_587],
   staleRouting: [63, 150, 249, 13_388],
   /** It lasts until somebody frees space, and repeating a large write fills the disk again. */
   diskFull: [14_031],
