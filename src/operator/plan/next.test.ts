@@ -245,6 +245,26 @@ describe('automatic growth of a claim', () => {
   });
 });
 
+test.each([
+  [{ size: '100Gi' }, {}, ['100Gi']],
+  [{ size: '10Gi' }, {}, ['10241Mi']],
+  [{ size: '10Gi', maxSize: '200Gi' }, { nearlyFullBytes: 9.8 * 2 ** 30 }, ['15Gi']],
+  [{ size: '100Ti' }, {}, []],
+])('an infeasible request of 100Ti is lowered for %o', (storage, member, sizes) => {
+  const db = database({ storage });
+  const observed = settled(db);
+  const claim = object('PersistentVolumeClaim', 'data-db-0', {
+    spec: { resources: { requests: { storage: '100Ti' } } },
+    status: {
+      capacity: { storage: '10Gi' },
+      allocatedResourceStatuses: { storage: 'ControllerResizeInfeasible' },
+    },
+  });
+  const belay = { ...observed.goal.belay!, memberStates: [{ name: 'db-0', ...member }] };
+  const { actions } = plan(db, { ...observed, goal: { ...observed.goal, belay }, claims: [claim] });
+  expect(actions).toMatchObject(sizes.map((size) => ({ type: 'expand', size })));
+});
+
 test('B2.9 expands claims, waits for their capacity, then orphans the StatefulSet', () => {
   const large = database({ podSpec: volume('2Gi') });
   const withClaim = (request: string, capacity: string): Observed => ({

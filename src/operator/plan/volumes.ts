@@ -3,6 +3,7 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { valueOr } from '../../base/result.ts';
+import { MIB } from '../../base/units.ts';
 import { sizeText } from '../../model/kinds/mongodbChange.ts';
 import { grownSize } from '../../model/mongodb/volumeGrowth.ts';
 import { formatPath, isMap, type Loose, listAt, mapAt, valueAt } from '../../model/schema/paths.ts';
@@ -137,7 +138,7 @@ export function changeWarnings(database: Database, sets: readonly StatefulSet[])
 }
 
 interface Expansion {
-  /** Claims whose capacity is below the desired size. */
+  /** Claims whose capacity is below the desired size, or whose request is infeasible. */
   readonly claims: readonly {
     readonly claim: Claim;
     readonly size: string;
@@ -147,6 +148,20 @@ interface Expansion {
   }[];
   /** The StatefulSet must be recreated, because its claim templates are immutable. */
   readonly templateOutdated: boolean;
+}
+
+/** The storage driver has refused the requested size for good, and retries it until the request is lowered. */
+const isInfeasible = ({ status }: Claim): boolean =>
+  status?.allocatedResourceStatuses?.['storage'] === 'ControllerResizeInfeasible';
+
+/** Lowers a request that is infeasible. Kubernetes accepts only a size above the capacity. */
+function requestFor(claim: Claim, wanted: string): { readonly size: string; readonly requested: boolean } {
+  const request = requestOf(claim);
+  const size = quantity(wanted) > capacityOf(claim) ? wanted : sizeText(capacityOf(claim) + MIB);
+  const requested = isInfeasible(claim)
+    ? quantity(request) === quantity(size)
+    : quantity(request) >= quantity(size);
+  return { size: requested ? request : size, requested };
 }
 
 export function expansionOf(
@@ -168,11 +183,10 @@ export function expansionOf(
       const size = automatic > quantity(requestOf(template)) ? sizeText(automatic) : requestOf(template);
       // An unbound claim has no capacity and is expanded after it is bound.
       return own
-        .filter((claim) => capacityOf(claim) < quantity(size))
+        .filter((claim) => capacityOf(claim) < quantity(size) || isInfeasible(claim))
         .map((claim) => ({
           claim,
-          size,
-          requested: quantity(requestOf(claim)) >= quantity(size),
+          ...requestFor(claim, size),
           automatic: capacityOf(claim) >= quantity(requestOf(template)),
         }));
     }),
@@ -197,7 +211,7 @@ function automaticSize(
   if (model.storage.maxSize === undefined) return 0;
   const volumes = claims.map((claim) => ({
     ...members.find(({ name }) => `data-${name}` === nameOf(claim)),
-    bytes: quantity(requestOf(claim)) || 0,
+    bytes: isInfeasible(claim) ? 0 : quantity(requestOf(claim)) || 0,
     capacity: capacityOf(claim) || 0,
   }));
   return grownSize(volumes, valueOr(parseBytes(model.storage.maxSize), 0));
