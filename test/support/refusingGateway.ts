@@ -1,14 +1,20 @@
-/** A gateway on loopback in front of an S3 service, which answers some requests with 403. */
+/** A gateway on loopback in front of an S3 service, which answers some requests with an error, by default 403. */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { pipeline } from 'node:stream';
 
-export async function startGateway(target: string, refuses: (request: IncomingMessage) => boolean) {
+export async function startGateway(
+  target: string,
+  refuses: (request: IncomingMessage) => boolean,
+  [status, code] = [403, 'AccessDenied'],
+) {
   const server = createServer((incoming, response) => {
     if (refuses(incoming)) {
-      response.writeHead(403, { 'content-type': 'application/xml' });
-      response.end('<Error><Code>AccessDenied</Code><Message>Access Denied</Message></Error>');
+      response.writeHead(status, { 'content-type': 'application/xml' });
+      response.end(
+        `<Error><Code>${code}</Code><Message>${code.replace(/\B(?=[A-Z])/g, ' ')}</Message></Error>`,
+      );
       return;
     }
     const { method, headers, url: path } = incoming;

@@ -9,15 +9,19 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { posix } from 'node:path';
 import { secret } from '../../base/secret.ts';
+import { MINUTE, type Millis } from '../../base/units.ts';
 import { discardedBuffers } from '../../internals/v8.ts';
 import type { ByteRange, StorageFiles } from '../storage/files.ts';
 import { openStorage } from '../storage/open.ts';
+import { retryRequest } from '../storage/retries.ts';
 import { REPOSITORY, type Restic } from './cli.ts';
 import { repositoryKey, stateOf } from './suspects.ts';
 
 const PATH = /^\/(?:config|(data|index|keys|locks|snapshots)\/([0-9a-f]{64})?)$/;
 /** restic does not repeat a request after this status. */
 const REFUSED = 403;
+/** How long a temporary error is retried. restic gives up on a request that is silent for five minutes. */
+const RETRY_LIMIT: Millis = 4 * MINUTE;
 
 export interface Rules {
   /** The ids of the packs that restic must not use. */
@@ -48,12 +52,14 @@ class Guard {
   failure: unknown;
   readonly #files: StorageFiles;
   readonly #rules: Rules;
+  readonly #ended: AbortSignal;
   /** The listed files, except locks, which come and go. */
   readonly #listed = new Set<string>();
 
-  constructor(files: StorageFiles, rules: Rules) {
+  constructor(files: StorageFiles, rules: Rules, ended: AbortSignal) {
     this.#files = files;
     this.#rules = rules;
+    this.#ended = ended;
   }
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -61,7 +67,8 @@ class Guard {
     const unlocks = request.method === 'DELETE' && type === 'locks';
     if (path === undefined || (this.failure && !unlocks)) return void response.writeHead(REFUSED).end();
     try {
-      const body = await this.#perform(request, type, id);
+      const sent = request.method === 'POST' ? await bodyOf(request) : null;
+      const body = await retryRequest(RETRY_LIMIT, this.#ended, () => this.#perform(request, type, id, sent));
       response.writeHead(body === null ? 404 : 200, {
         'content-type': 'application/vnd.x.restic.rest.v2',
         'content-length': body?.length ?? 0,
@@ -74,11 +81,16 @@ class Guard {
     }
   }
 
-  async #perform(request: IncomingMessage, type: string, id: string): Promise<Buffer | string | null> {
+  async #perform(
+    request: IncomingMessage,
+    type: string,
+    id: string,
+    sent: Buffer | null,
+  ): Promise<Buffer | string | null> {
     const key = repositoryKey(type, id);
     if (type === 'config') return this.#files.read(key);
     if (id === '') return JSON.stringify(await this.#list(type));
-    if (request.method === 'POST') await this.#write(type, key, await bodyOf(request));
+    if (sent !== null) await this.#write(type, key, sent);
     else if (request.method !== 'DELETE') return this.#read(key, rangeOf(request));
     else if (type !== 'data' || this.#rules.needed) await this.#files.remove(key);
     return '';
@@ -125,7 +137,7 @@ export async function guarded<T>(
   // This signal outlasts the work's own, so that an interrupted restic can remove its lock.
   const ended = new AbortController();
   const files = await openStorage(restic.storage, ended.signal, 2);
-  const guard = new Guard(files, rules);
+  const guard = new Guard(files, rules, ended.signal);
   const password = randomUUID();
   const expected = hash('sha256', `Basic ${btoa(`belay:${password}`)}`);
   const server = createServer({ requestTimeout: 0 }, (request, response) => {

@@ -7,6 +7,7 @@ import type { SnapshotJob } from '../../protocol/snapshot.ts';
 import { whileProgressing } from '../../system/progress.ts';
 import { inBatches, type StorageFiles } from '../storage/files.ts';
 import { withStorageProgress } from '../storage/open.ts';
+import { isTemporaryFailure } from '../storage/retries.ts';
 import {
   REPOSITORY,
   type Restic,
@@ -291,6 +292,8 @@ export async function prune(restic: Restic, needed: readonly string[], options: 
     await pruneOnce(restic, needed, `--max-unused=${MAX_UNUSED}`, run);
   } catch (error) {
     if (error instanceof SnapshotUnlisted) return;
+    // The caller repeats the whole prune, which frees more than the fallback below.
+    if (isTemporaryFailure(error)) throw error;
     if (run.signal.aborted || (error instanceof ResticError && (error.kind !== 'failed' || error.killed)))
       throw error;
     const damaged = await damagedSnapshots(restic, run);

@@ -9,7 +9,7 @@ import { MarkerMissing } from './marker.ts';
 import { mountOf } from './mount.ts';
 
 /** The fields of Node's errors, and those of the S3 client's. */
-interface StorageError extends NodeJS.ErrnoException {
+export interface StorageError extends NodeJS.ErrnoException {
   readonly $metadata?: { readonly httpStatusCode?: number };
   readonly $response?: { readonly headers?: Readonly<Record<string, string>> };
 }

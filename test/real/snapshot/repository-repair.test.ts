@@ -2,6 +2,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
+import type { IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -9,17 +10,21 @@ import { type Restic, runRestic } from '../../../src/backup/snapshots/cli.ts';
 import { writeSnapshotMetadata } from '../../../src/backup/snapshots/metadata.ts';
 import {
   damagedSnapshots,
+  prune,
   repairRepository,
   runReading,
   runUnlocked,
 } from '../../../src/backup/snapshots/repository.ts';
-import { directoryFiles } from '../../../src/backup/storage/files.ts';
+import { directoryFiles, listFiles } from '../../../src/backup/storage/files.ts';
+import { withStorage } from '../../../src/backup/storage/open.ts';
 import { deleteBackups } from '../../../src/backup/stored/backups.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { HOUR, MIB, MINUTE } from '../../../src/base/units.ts';
 import type { StorageResult } from '../../../src/protocol/storageCommands.ts';
 import { canMount } from '../../support/mounts.ts';
+import { startGateway } from '../../support/refusingGateway.ts';
 import { resticBuild } from '../../support/restic.ts';
+import { startS3 } from '../../support/s3.ts';
 import { storageCommands } from '../../support/storageCommands.ts';
 
 const root = fs.mkdtempSync(join(tmpdir(), 'belay-repair-'));
@@ -125,6 +130,32 @@ test('a restore rebuilds an index that lists the directories but not the data', 
   await expect(runRestic(restic, restore, run)).rejects.toThrow('Unknown blob');
   await runReading(restic, restore, run);
   expect(fs.statSync(join(target, 'collection.wt')).size).toBe(MIB);
+});
+
+test('a prune repacks although the bucket answers 503 for three seconds', async () => {
+  const s3 = await startS3();
+  onTestFinished(s3.close);
+  let busyUntil: number | undefined;
+  let isPruning = false;
+  const isBusy = ({ method, url = '' }: IncomingMessage): boolean => {
+    if (isPruning && method === 'PUT' && url.includes('/data/')) busyUntil ??= Date.now() + 3000;
+    return Date.now() < (busyUntil ?? 0);
+  };
+  const gateway = await startGateway(s3.endpointUrl, isBusy, [503, 'SlowDown']);
+  onTestFinished(gateway.close);
+  const bucket = { ...restic, storage: { ...s3.storage(), endpointUrl: gateway.endpointUrl } };
+  await runRestic(bucket, ['init'], run);
+  // Both snapshots need this file, which shares a pack with one that only the first needs.
+  fs.writeFileSync(join(data, 'shared.wt'), randomBytes(3 * MIB));
+  onTestFinished(() => fs.rmSync(join(data, 'shared.wt')));
+  const first = await backUp('first', bucket, 6 * MIB);
+  const second = await backUp('second', bucket, 1);
+  await runRestic(bucket, ['forget', first], run);
+  isPruning = true;
+  await prune(bucket, [second], run);
+  expect(busyUntil).toBeDefined();
+  const packs = await withStorage(s3.storage(), run.signal, (files) => listFiles(files, 'restic/data/'));
+  expect(packs.reduce((total, { size }) => total + size, 0)).toBeLessThan(4 * MIB);
 });
 
 test('a damaged key is set aside if there is another, and named if not', async () => {
