@@ -60,9 +60,11 @@ describe('what is asked of a database', () => {
     const step = { kind: 'reconfig', replicaSet: 'orders', via: 'orders-0', config, change: '' } as const;
     await run(step);
     await run({ ...step, forcedBy: 'op-1' });
+    await run({ ...step, config: { ...config, settings: { heartbeatTimeoutSecs: 30 } } });
     expect(said.map((c) => c.kind === 'reconfig' && [c.maxTimeMillis, c.force])).toEqual([
-      [10_000, undefined],
-      [10_000, true],
+      [20_000, undefined],
+      [20_000, true],
+      [40_000, undefined],
     ]);
   });
 

@@ -162,6 +162,19 @@ isolated('a replica set on three hosts survives network partitions', import.meta
       expect(stack.mongods().filter((pid) => processes.includes(pid))).toEqual([]);
     }));
 
+  test('a reconfiguration takes effect while a host drops its packets', () =>
+    orders.underWrites(async () => {
+      const [, , lost] = await hostsByRole();
+      cut(lost);
+      await stack.untilPhase('orders', 'Degraded');
+      await orders.apply({ memberConfig: Array(3).fill({ tags: { disk: 'ssd' } }) });
+      await expect
+        .poll(async () => (await orders.replicaSetConfig()).members, { timeout: 90_000 })
+        .toMatchObject(Array(3).fill({ tags: { disk: 'ssd' } }));
+      heal(lost);
+      await orders.ready();
+    }));
+
   test('S15 the status never shows two primaries while the primary’s host is cut off', () =>
     orders.underWrites(async (writer) => {
       const [lost] = await hostsByRole();

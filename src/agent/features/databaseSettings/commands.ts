@@ -9,7 +9,6 @@ import {
   readClusterDocuments,
   setClusterSetting,
 } from '../../../backup/settings/cluster.ts';
-import { SECOND } from '../../../base/units.ts';
 import {
   type ConfigSettings,
   defaultWriteConcern,
@@ -20,6 +19,7 @@ import {
 } from '../../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import type { CommandOf, CommandOutcome } from '../../../protocol/goalConfig.ts';
+import { reconfigLimit } from '../../../protocol/reconfigLimit.ts';
 import { admin, type CommandContext, done } from '../../core/database/commandContext.ts';
 import { internalLogin, refusal } from '../../core/database/mongo.ts';
 
@@ -55,7 +55,7 @@ export async function restoreConfigSettings(
       settings: { ...config.settings, ...wanted.settings },
       members: [...config.members, ...added],
     },
-    maxTimeMS: 10 * SECOND,
+    maxTimeMS: reconfigLimit(next),
   });
   return done();
 }

@@ -5,7 +5,7 @@ import type { CommandOutcome, Login, MemberCommand } from '../../../protocol/goa
 import type { StepOutcome, StepResult } from '../../plan/core/decisions.ts';
 import type { Effect } from './effect.ts';
 import type { SystemUsername } from './systemUsers.ts';
-import { COMMAND_LIMIT } from './within.ts';
+import { commandLimit } from './within.ts';
 import { factsOf, member, ref, seenProcess, type Work } from './work.ts';
 
 /** The commands that take a login, without it. */
@@ -35,7 +35,12 @@ export function run(
 ): Promise<CommandOutcome> {
   const { agents, stepId, fence } = work;
   const seen = { ...agent, ...(DISRUPTIVE.includes(what.kind) && seenProcess(work, via)) };
-  return agents.run(ref(member(work, via)), what, { timeoutMillis: COMMAND_LIMIT, stepId, fence, ...seen });
+  return agents.run(ref(member(work, via)), what, {
+    timeoutMillis: commandLimit(what),
+    stepId,
+    fence,
+    ...seen,
+  });
 }
 
 /** The result names the incarnation of the agent that has accepted the job. */

@@ -1,5 +1,6 @@
 /** Effects that create members and form replica sets and clusters from them. */
 import { check } from '../../../base/error.ts';
+import { reconfigLimit } from '../../../protocol/reconfigLimit.ts';
 import type { BootstrapStep } from '../../plan/lifecycle/bootstrap/types.ts';
 import type { MembershipStep } from '../../plan/lifecycle/membership/types.ts';
 import type { ProvisioningStep } from '../../plan/lifecycle/provisioning/types.ts';
@@ -12,9 +13,6 @@ import { recoverySecrets } from '../core/names.ts';
 import { done, type EffectTable } from '../core/work.ts';
 import { prepareAdoption } from '../external/adoption/steps.ts';
 import { findPredecessor } from './removal/deletedDatabases.ts';
-
-/** How long the server waits for the configuration to be committed. */
-const RECONFIG_LIMIT = 10_000;
 
 export const LIFECYCLE_EFFECTS: EffectTable<
   ProvisioningStep | BootstrapStep | MembershipStep | ShardingStep
@@ -53,7 +51,7 @@ export const LIFECYCLE_EFFECTS: EffectTable<
   createFirstUser: (work, step) => createFirstUser(work, step.via),
   reconfig: async (work, { via, config, forcedBy }) => {
     const force = forcedBy !== undefined && ({ force: true } as const);
-    const options = { config, maxTimeMillis: RECONFIG_LIMIT, ...force };
+    const options = { config, maxTimeMillis: reconfigLimit(config), ...force };
     const reply = await runAs(work, via, 'clusterAdmin', { kind: 'reconfig', ...options });
     // Older agents do not report the term.
     const term = reply.kind === 'done' ? reply.result['term'] : undefined;

@@ -6,6 +6,7 @@ import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import { mapAt } from '../../../../model/schema/paths.ts';
 import type { ExternalCommand } from '../../../../protocol/external.ts';
 import type { CommandOf } from '../../../../protocol/goalConfig.ts';
+import { reconfigLimit } from '../../../../protocol/reconfigLimit.ts';
 import { isDataAccessUser } from '../../../plan/changes/users/dataAccess.ts';
 import { ADOPTED_PREFIX, sharesKey } from '../../../plan/core/activity/adoption.ts';
 import { sharedSetOf } from '../../../plan/external/adoption/sharedSet.ts';
@@ -16,11 +17,11 @@ import { outcomeOf, type WithoutLogin } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { publish } from '../../core/memberConfigs.ts';
 import { BACKUPS_ONLY_ROLES, managedRoles } from '../../core/systemUsers.ts';
-import { COMMAND_LIMIT } from '../../core/within.ts';
+import { commandLimit } from '../../core/within.ts';
 import { done, type EffectTable, type Work } from '../../core/work.ts';
 import { externalAccess, readKeyfile } from './access.ts';
 
-/** How long the server waits for a configuration to be committed, or for a secondary to catch up. */
+/** How long the server waits for a secondary to catch up. */
 const SERVER_WAIT = 10 * SECOND;
 const SYSTEM_USERS = SYSTEM_USERNAMES.map((user) => ADOPTED_PREFIX + user);
 const SYSTEM_ROLES = managedRoles({ roles: [] }, ADOPTED_PREFIX);
@@ -56,7 +57,7 @@ export const ADOPTION_EFFECTS: EffectTable<AdoptionStep> = {
     return send(work, step, { kind: 'setDefaultConcerns', concerns: { defaultWriteConcern } });
   },
   changeMembers: (work, step) =>
-    send(work, step, { kind: 'reconfig', config: step.config, maxTimeMillis: SERVER_WAIT }),
+    send(work, step, { kind: 'reconfig', config: step.config, maxTimeMillis: reconfigLimit(step.config) }),
   movePrimary: (work, step) =>
     send(work, step, {
       kind: 'stepDown',
@@ -97,7 +98,8 @@ async function send(
   const { login, ...tls } = access.value;
   const via = reading.adoption?.via;
   const request = { ...tls, host: primary, command: { ...command, as: login } };
-  const answer = via && (await agents.runExternal?.(via, request, { timeoutMillis: COMMAND_LIMIT, fence }));
+  const answer =
+    via && (await agents.runExternal?.(via, request, { timeoutMillis: commandLimit(command), fence }));
   if (!answer) throw new BelayError('AgentNotConnected', `no host reaches ${primary}`);
   return { outcome: outcomeOf(answer) };
 }
