@@ -138,11 +138,14 @@ describe('a control plane and an agent', () => {
     expect(stack.mongods()).toEqual(pids);
   });
 
-  test('a configuration changes, a user is added, and a new database gets its own CA', async () => {
-    await cache.change({ additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 321 } } });
-    expect((await cache.command({ getCmdLineOpts: 1 }))['parsed'].operationProfiling).toEqual({
-      slowOpThresholdMs: 321,
-    });
+  test('an option changes without a restart, a user is added, and a new database gets its own CA', async () => {
+    const pids = stack.mongods();
+    await cache.change({ additionalMongodConfig: { setParameter: { cursorTimeoutMillis: 321_000 } } });
+    expect(await cache.command({ getParameter: 1, cursorTimeoutMillis: 1 })).toHaveProperty(
+      'cursorTimeoutMillis',
+      321_000,
+    );
+    expect(stack.mongods()).toEqual(pids);
     expect(await insert(cacheUri)).toBe(3);
     await stack.apply(user('orders', 'report'));
     await stack.untilPhase('orders-report', 'Ready', 'default', 'mongodbusers');
