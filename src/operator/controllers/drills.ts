@@ -2,7 +2,7 @@
 import { scratchNameInPods } from '../../model/kinds/drill.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
-import { controllerOf, DRILL_ANNOTATION, isDeleting } from '../plan/objects.ts';
+import { controllerOf, DRILL_ANNOTATION, isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
 import { scratchOf } from '../plan/scratch.ts';
 import type { Resource } from '../plan/shapes.ts';
 import type { Outcome } from '../plan/status.ts';
@@ -20,6 +20,13 @@ export async function reconcileDrill(scope: Scope): Promise<Outcome> {
   return outcome;
 }
 
+/** The cache has only the operator's own objects. */
+async function listed(scope: Scope, kind: Kind): Promise<readonly KubeObject[]> {
+  const objects: KubeObject[] = [];
+  await scope.writer.list(kind, scope.namespace, {}, (object) => objects.push(object));
+  return objects;
+}
+
 /** Creates or deletes the scratch database of `source`. A failure is a warning: it must not hold up the source. */
 export async function provideScratch(scope: Scope, project: Project, source: Resource): Promise<void> {
   const name = scratchNameInPods(source.metadata.name);
@@ -33,7 +40,11 @@ export async function provideScratch(scope: Scope, project: Project, source: Res
     if (isSource) scope.status['drills'] = drills?.summary;
     if (existing === undefined) {
       if (drill?.status?.stage !== 'Creating') return;
-      scope.context.cache.record(await scope.writer.create(scratchOf(source, drill)));
+      const selectors = {
+        policies: await listed(scope, 'NetworkPolicy'),
+        services: await listed(scope, 'Service'),
+      };
+      scope.context.cache.record(await scope.writer.create(scratchOf(source, drill, selectors)));
     } else if (controllerOf(existing)?.uid !== source.metadata.uid) {
       if (drill !== undefined) scope.warnings.push(`a restore drill needs the name of MongoDB ${name}`);
     } else if (existing.metadata.annotations?.[DRILL_ANNOTATION] !== drill?.metadata?.uid) {

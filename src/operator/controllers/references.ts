@@ -15,7 +15,7 @@ import {
 } from '../plan/certificates.ts';
 import type { Database } from '../plan/database.ts';
 import { usesX509Members } from '../plan/internalCluster.ts';
-import type { StringMap } from '../plan/objects.ts';
+import { DRILL_ANNOTATION, type StringMap } from '../plan/objects.ts';
 import type { AutomationConfig } from '../plan/shapes.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { check } from '../plan/validate.ts';
@@ -24,6 +24,8 @@ import { refuse, type Scope } from './scope.ts';
 
 export async function readCertificates(scope: Scope, database: Database): Promise<Certificates | undefined> {
   if (database.model.security.tls.mode === 'disabled') return undefined;
+  // The control plane issues the certificates of a drill's scratch database.
+  if (database.resource.metadata.annotations?.[DRILL_ANNOTATION] !== undefined) return undefined;
   const x509 = usesX509Members(database);
   const secrets = await Promise.all(
     database.groups.map(async (group) => ({

@@ -56,6 +56,7 @@ export const RESOURCES = {
   Secret: ['v1', 'secrets'],
   ConfigMap: ['v1', 'configmaps'],
   Event: ['v1', 'events'],
+  NetworkPolicy: ['networking.k8s.io/v1', 'networkpolicies'],
   Lease: ['coordination.k8s.io/v1', 'leases'],
   Node: ['v1', 'nodes'],
   Namespace: ['v1', 'namespaces'],

@@ -1,11 +1,11 @@
-/** The scratch MongoDB of a restore drill. It runs like its source, but no client of the source can reach it by mistake. */
+/** The scratch MongoDB of a restore drill. It runs like its source and under its NetworkPolicies, but admits none of its clients. */
 
 import type { ApiObject } from '../../api/objects.ts';
 import { scratchNameInPods } from '../../model/kinds/drill.ts';
-import { isMap, type Loose, listAt, mapAt } from '../../model/schema/paths.ts';
+import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { ARCHITECTURE_ANNOTATION } from './architecture.ts';
 import { merge } from './merge.ts';
-import { DRILL_ANNOTATION, type Manifest, ownedBy } from './objects.ts';
+import { DRILL_ANNOTATION, type KubeObject, type Manifest, ownedBy } from './objects.ts';
 import { OPERATOR_ANNOTATION, operatorOf } from './ownership.ts';
 import type { Resource } from './shapes.ts';
 import { CONTAINER } from './statefulSet.ts';
@@ -20,23 +20,65 @@ const SHAPE = [
 const pick = (from: unknown, keys: readonly string[]): Loose =>
   Object.fromEntries(Object.entries(mapAt(from)).filter(([key]) => keys.includes(key)));
 
-/** A Service or a disruption budget may select the source's pods by these labels. */
-const withoutLabels = (podSpec: unknown): Loose | undefined =>
-  isMap(podSpec)
-    ? merge(podSpec, podSpec['podTemplate'] && { podTemplate: { metadata: { labels: null } } })
-    : undefined;
-
-function statefulSetOf(owner: unknown, memory: string | undefined): Loose {
-  const resources = { limits: { memory }, requests: { memory } };
-  return {
-    spec: merge(pick(mapAt(owner, 'statefulSet', 'spec'), ['template', 'volumeClaimTemplates']), {
-      template: { metadata: { labels: null }, spec: { containers: [{ name: CONTAINER, resources }] } },
-    }),
-  };
+/** The objects of the namespace that select pods by their labels. */
+export interface Selectors {
+  readonly policies: readonly KubeObject[];
+  readonly services: readonly KubeObject[];
 }
 
+function keysSelectedBy({ spec }: KubeObject): readonly string[] {
+  const peers = [
+    ...listAt(spec, 'ingress').flatMap((rule) => listAt(rule, 'from')),
+    ...listAt(spec, 'egress').flatMap((rule) => listAt(rule, 'to')),
+  ];
+  return [spec, ...peers].flatMap((each) => [
+    ...Object.keys(mapAt(each, 'podSelector', 'matchLabels')),
+    ...listAt(each, 'podSelector', 'matchExpressions').flatMap((term) => textAt(term, 'key') ?? []),
+  ]);
+}
+
+/** Keeps the labels that NetworkPolicies read, except those for which a Service would send it the source's clients. */
+function scratchTemplate(template: unknown, { policies, services }: Selectors): Loose {
+  const labels = pick(mapAt(template, 'metadata', 'labels'), policies.flatMap(keysSelectedBy));
+  const served = services
+    .map(({ spec }) => Object.entries(mapAt(spec, 'selector')))
+    .filter((selector) => selector.every(([key, value]) => labels[key] === value))
+    .flatMap((selector) => selector.map(([key]) => key));
+  const kept = Object.entries(labels).filter(([key]) => !served.includes(key));
+  return merge(
+    mapAt(template),
+    { metadata: { labels: null } },
+    kept.length > 0 && { metadata: { labels: Object.fromEntries(kept) } },
+  );
+}
+
+function podSpecOf(podSpec: unknown, selectors: Selectors): Loose | undefined {
+  if (!isMap(podSpec)) return undefined;
+  const { podTemplate } = podSpec;
+  return podTemplate ? { ...podSpec, podTemplate: scratchTemplate(podTemplate, selectors) } : podSpec;
+}
+
+function statefulSetOf(owner: unknown, memory: string | undefined, selectors: Selectors): Loose {
+  const spec = mapAt(owner, 'statefulSet', 'spec');
+  const resources = { limits: { memory }, requests: { memory } };
+  const template = merge(scratchTemplate(spec['template'], selectors), {
+    spec: { containers: [{ name: CONTAINER, resources }] },
+  });
+  return { spec: { ...pick(spec, ['volumeClaimTemplates']), template } };
+}
+
+/** The control plane issues its certificates from a new CA, so no client of the source has one that it accepts. */
+const SECURITY = {
+  tls: { mode: 'requireTLS' },
+  authentication: { enabled: true, modes: ['SCRAM'], requireClientTLSAuthentication: true },
+};
+
 /** `drill` is the RestoreDrill of the control plane, whose status gives the topology, version and backup. */
-export function scratchOf(source: Resource, drill: ApiObject<'RestoreDrill'>): Manifest {
+export function scratchOf(
+  source: Resource,
+  drill: ApiObject<'RestoreDrill'>,
+  selectors: Selectors,
+): Manifest {
   const { spec = {}, metadata } = source;
   const name = scratchNameInPods(metadata.name);
   const wanted = drill.status?.scratchSpec ?? {};
@@ -46,15 +88,17 @@ export function scratchOf(source: Resource, drill: ApiObject<'RestoreDrill'>): M
   const sharded = wanted['type'] === 'ShardedCluster' && {
     shard: { ...pick(spec['shard'], ['storage']), ...options(wanted['shard']) },
     configSrv: { ...pick(spec['configSrv'], ['storage']), ...options(wanted['configSrv']) },
-    shardSpecificPodSpec: listAt(spec, 'shardSpecificPodSpec').map(withoutLabels),
+    shardSpecificPodSpec: listAt(spec, 'shardSpecificPodSpec').map((podSpec) =>
+      podSpecOf(podSpec, selectors),
+    ),
     shardOverrides: Array.from({ length: Number(wanted['shardCount']) }, (_, index) => {
       const own = listAt(spec, 'shardOverrides').find((item) =>
         listAt(item, 'shardNames').includes(`${metadata.name}-${index}`),
       );
       return {
         shardNames: [`${name}-${index}`],
-        podSpec: withoutLabels(mapAt(own)['podSpec']),
-        statefulSet: statefulSetOf(own, memory),
+        podSpec: podSpecOf(mapAt(own)['podSpec'], selectors),
+        statefulSet: statefulSetOf(own, memory, selectors),
         ...options(
           listAt(wanted, 'shardOverrides').find((item) => listAt(item, 'shardIndexes').includes(index)),
         ),
@@ -74,10 +118,11 @@ export function scratchOf(source: Resource, drill: ApiObject<'RestoreDrill'>): M
     metadata: { ...header.metadata, annotations },
     spec: {
       ...pick(spec, COPIED),
-      ...Object.fromEntries(POD_SPECS.map((field) => [field, withoutLabels(spec[field])])),
+      ...Object.fromEntries(POD_SPECS.map((field) => [field, podSpecOf(spec[field], selectors)])),
       ...pick(wanted, SHAPE),
       ...sharded,
-      statefulSet: statefulSetOf(spec, memory),
+      statefulSet: statefulSetOf(spec, memory, selectors),
+      security: SECURITY,
     },
   };
 }

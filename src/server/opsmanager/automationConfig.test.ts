@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { database } from '../../../test/support/operator.ts';
 import { type Document, replicaSetConfig, shardedConfig } from '../../../test/support/opsManager.ts';
 import {
   applied,
@@ -20,6 +21,7 @@ import {
 } from '../../../test/support/server/opsManagerRig.ts';
 import { app, orders } from '../../../test/support/server/rig.ts';
 import { hasOldDefaults, OLD_DEFAULTS } from '../../model/kinds/backupDefaults.ts';
+import { automationConfigOf } from '../../operator/plan/automationConfig.ts';
 import { readProject } from '../features/projects/projects.ts';
 import { changeObject } from '../objects/objects.ts';
 import { automationStatus, observeProject } from './status.ts';
@@ -320,7 +322,7 @@ test('B4.1 TEN-01 backup settings become a policy, and use only the storages of 
       .body.detail,
   ).toContain('in namespace backups');
   const restore = (spec: object) => om.call('PUT', `${at}/belay/restores/one`, { spec });
-  await expect(restore({})).rejects.toThrow('or set spec.backup');
+  await expect(restore({})).rejects.toThrow('orders has no successful backup');
   await expect(restore({ backup: 'typo' })).rejects.toThrow('Backup typo does not exist');
   await expect(restore({ pointInTime: '2026-01-01T00:00:00Z' })).rejects.toThrow(
     'orders has no successful backup',
@@ -350,6 +352,16 @@ test("a project's section of 0.7.0 keeps its meaning until its owner states one"
   expect(await publish({ storage: 'main', schedules: [nightly] })).toEqual(['logical', true]);
   expect(await publish(explicit)).toEqual(['logical', false]);
   await expect(publish({ storage: 'main', schedules: [nightly] })).rejects.toThrow('has no password');
+});
+
+test('the scratch database of a drill gets TLS without files in its pods', async () => {
+  const security = { tls: { mode: 'requireTLS' }, authentication: { requireClientTLSAuthentication: true } };
+  const inputs = { isBelay: true, certificates: undefined, roles: [], backup: undefined };
+  const published = automationConfigOf(database({ security }), inputs as never, {});
+  await project('scratch', JSON.parse(JSON.stringify(published)));
+  const { spec } = await rest('GET', '/namespaces/scratch/mongodb/db');
+  expect(spec).toMatchObject({ security });
+  expect(JSON.stringify(spec.kubernetes)).not.toMatch(/caFile|certificateKeyFile/);
 });
 
 test('B4.4 a retained database explains a refusal, and its members stay listed until they have left', async () => {

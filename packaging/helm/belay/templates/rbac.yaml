@@ -22,6 +22,7 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
   - {apiGroups: [mongodb.com], resources: [mongodb, mongodbusers], verbs: [get, list, watch, patch]}
   # The scratch database of a restore drill.
   - {apiGroups: [mongodb.com], resources: [mongodb], verbs: [create, delete]}
+  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list]}
   - {apiGroups: [mongodb.com], resources: [mongodb/status, mongodbusers/status], verbs: [update]}
   - {apiGroups: [mongodb.com], resources: [mongodb/finalizers, mongodbusers/finalizers], verbs: [update]}
   - {apiGroups: [belay.dev], resources: [backupstorages, backups, restores, restoredrills, operations], verbs: [get, list, watch, patch]}
