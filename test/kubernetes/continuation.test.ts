@@ -131,7 +131,11 @@ describe.skipIf(ownCluster() === undefined)('a manifest that is applied again', 
         const status = await db.status();
         return status?.problems?.some(({ code }) => code === 'DataSourceUnavailable') && status;
       });
-      expect(remedies.map(({ action }) => action)).toEqual(['RestoreBackup', 'RestoreBackup']);
+      expect(remedies.map(({ action }) => action)).toEqual([
+        'RestoreBackup',
+        'RestoreBackup',
+        'AcceptDataLoss',
+      ]);
       const directory = / in (\S+)/.exec(remedies[0]!.description)![1];
       await db.start({ dataSource: { storage: 'main', directory } });
       await db.expectSavedData();

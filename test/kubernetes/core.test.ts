@@ -75,7 +75,7 @@ test('B1.2 B1.4 B1.5 admission refuses an invalid spec with every problem, and a
 });
 
 test.skipIf(ownCluster() === undefined)(
-  'a database that returns without its volume says so, and the advice restores it',
+  'a database that returns without its volume waits, and the advice restores it',
   async () => {
     s3 = await startS3({ address: '10.244.0.1' });
     const single = mongodb('single', {
@@ -96,7 +96,6 @@ test.skipIf(ownCluster() === undefined)(
       '--timeout=5m',
     );
     await belay.apply(single);
-    await belay.kubectl('wait', 'mdb/single', '--for=condition=DataMissing', '--timeout=5m');
     await follow(belay, 'single', 'RestoreBackup');
     await belay.phase('mdb/single', 'Running');
     const restored = await belay.connect(await belay.addUser('single'));

@@ -47,23 +47,21 @@ describe.skipIf(ownCluster() === undefined)('databases under GitOps mistakes', (
     await untilRow('orders', /Running .* Healthy/);
   }
 
-  async function startEmptyWithAnotherPassword(): Promise<void> {
+  async function returnWithAnotherPassword(): Promise<void> {
     const { password = '' } = await team.secret('snapshots');
     await ledger.save();
     await ledger.delete({ claims: true });
     await setPassword('from another run of belay init');
-    await ledger.start();
-    await untilRow('ledger', /Running .* DataMissing +DataMissing/);
-    await untilFirstRemedy('the advice about the password', /put the previous password back/);
-    await untilRow('ledger', /started empty.*cannot be restored: the password/, '-o=wide');
+    expect(await ledger.expectChoice()).toContain('password');
     await setPassword(password);
-    await untilFirstRemedy('the advice to restore', /^replace the current data/);
-    await ledger.followAdvice();
+    await untilFirstRemedy('the advice to restore', /^start with the data in/);
+    await ledger.choose('RestoreBackup');
+    await ledger.expectSavedData();
     await untilRow('ledger', /Running .* Healthy/);
   }
 
-  test('a scale-up behind an old anti-affinity rule, and an empty start with a wrong password, name their remedies', async () => {
-    await Promise.all([addMembersAndRelaxTheRule(), startEmptyWithAnotherPassword()]);
+  test('a scale-up behind an old anti-affinity rule, and a lost database with a wrong password, name their remedies', async () => {
+    await Promise.all([addMembersAndRelaxTheRule(), returnWithAnotherPassword()]);
   }, 900_000);
 
   test('a deleted claim shows, and the Restore continues without the member that lost it', async () => {

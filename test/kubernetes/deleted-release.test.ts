@@ -11,14 +11,12 @@ describe.skipIf(ownCluster() === undefined)('a deleted namespace that has the re
   async function loseData(): Promise<void> {
     await Promise.all([plain.save(), sourced.save()]);
     await site.recreateNamespace();
-    await Promise.all([plain.start(), sourced.start(RECOVERY)]);
-    await Promise.all([plain.expectEmptyStart(), sourced.expectSavedData()]);
+    await Promise.all([plain.expectChoice(), sourced.start(RECOVERY)]);
+    await Promise.all([plain.choose('RestoreBackup'), sourced.expectSavedData()]);
+    await plain.expectSavedData();
   }
 
-  test('dataSource restores the saved data, and without it the advice does', async () => {
-    await loseData();
-    await plain.followAdvice();
-  });
+  test('dataSource restores the saved data, and without it the advice does', loseData);
 
   test('the second time, dataSource restores the writes since the first', loseData);
 
@@ -26,7 +24,7 @@ describe.skipIf(ownCluster() === undefined)('a deleted namespace that has the re
     await Promise.all([plain.scheduledBackups(3), sourced.scheduledBackups(3)]);
     // The schedule keeps only two snapshots, so the saved time may have expired while the old database ran.
     const time = await sourced.recoveredTime();
-    await Promise.all([plain.followAdvice(), sourced.restoreEarlierTime(time)]);
+    await sourced.restoreEarlierTime(time);
     expect(await site.release.cli('events', '--limit=500', '-n', site.team.namespace)).toMatch(
       /BackupExpired.*retention deletes backup \w+-(often|base)/,
     );

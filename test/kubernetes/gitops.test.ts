@@ -61,7 +61,7 @@ describe.skipIf(ownCluster() === undefined)('a directory that is applied again',
 
   /** Returns the ids that the copy has. */
   async function cloneToStaging() {
-    const dataSource = { storage: 'main', fromNamespace: team.namespace };
+    const dataSource = { storage: 'main', fromNamespace: team.namespace, allowLessProtection: true };
     await staging.apply(
       ...snapshotStorage(site.s3),
       mongodb('orders', { members: 1, ...WINDOW, dataSource }),

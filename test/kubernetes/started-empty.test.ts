@@ -2,8 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { RECOVERY, Site } from '../support/kubernetes/deletions.ts';
-import { until } from '../support/kubernetes/kubectl.ts';
-import { follow, runSection } from '../support/kubernetes/recovery.ts';
+import { advised, runSection } from '../support/kubernetes/recovery.ts';
 
 describe.skipIf(ownCluster() === undefined)('a MongoDB that is deleted and applied again', () => {
   const site = new Site('empty');
@@ -20,33 +19,22 @@ describe.skipIf(ownCluster() === undefined)('a MongoDB that is deleted and appli
     }
   });
 
-  test('without them it reports the missing data as the manual shows', async () => {
+  test('without them it waits for a choice as the manual shows, and the Restore returns its data', async () => {
     await orders.save();
     await orders.delete({ claims: true });
-    await orders.start();
-    await orders.expectEmptyStart();
-    await runSection(site.team, 'The database started empty');
-    await until(
-      'the Event',
-      () => site.team.kubectl('get', 'events', '--field-selector=reason=StartedEmpty', '-o=name'),
-      60_000,
-    );
-  });
-
-  test('dataSource does not choose a backup of the empty database, and says how to get the data', async () => {
-    await until('a backup', async () => (await orders.status()).backup?.lastSuccessful);
-    await orders.delete({ claims: true });
-    await orders.apply(RECOVERY);
-    const { status } = await site.team.phase('mdb/orders', 'Failed');
-    const directory = /set directory to (\S+)/.exec(status?.message ?? '')?.[1];
-    await orders.start({ dataSource: { storage: 'main', directory } });
+    await orders.expectChoice();
+    await advised(site.team, 'orders', 'RestoreBackup');
+    await runSection(site.team, 'The database waits for a choice');
+    await orders.choose('RestoreBackup');
     await orders.expectSavedData();
   });
 
-  test('once the loss is accepted, dataSource restores the new data', async () => {
+  test('once the loss is accepted, it starts empty, and dataSource restores the new data', async () => {
     await orders.delete({ claims: true });
-    await orders.start();
-    await follow(site.team, 'orders', 'AcceptDataLoss');
+    await orders.expectChoice();
+    await advised(site.team, 'orders', 'RestoreBackup');
+    await orders.choose('AcceptDataLoss');
+    expect([await orders.ids(), await orders.missing()]).toEqual([[], undefined]);
     await orders.save();
     await orders.delete({ claims: true });
     await orders.start(RECOVERY);

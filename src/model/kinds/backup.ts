@@ -11,6 +11,7 @@ import { oplogRangeFields } from './backupStorage.ts';
 import { databaseSettingsSchema } from './databaseSettings.ts';
 import { BACKUP_TYPE_TEXT, BACKUP_TYPES, COMPRESSIONS } from './mongodbParts.ts';
 import { proofSchema } from './proof.ts';
+import { protectionSchema } from './protection.ts';
 
 const backupSpec = z.strictObject({
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB to back up.'),
@@ -86,6 +87,7 @@ const backupStatus = z.strictObject({
         .array(z.string())
         .optional()
         .describe('Users that MongoDBUsers managed, as DB.USERNAME.'),
+      protection: protectionSchema.optional().describe('The protection that a copy must have too.'),
     })
     .optional()
     .describe('The database at the time of the backup; kept after the database is deleted.'),

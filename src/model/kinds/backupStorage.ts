@@ -86,7 +86,9 @@ const encryption = z
 const requireEncryptedClones = z
   .boolean()
   .optional()
-  .describe('Refuse a clone without encryption at rest if the source of its backup had it.');
+  .describe(
+    'Refuse to restore a backup into a database without encryption at rest if its source had it. Defaults to true.',
+  );
 
 const readOnly = z
   .boolean()

@@ -11,7 +11,12 @@ export const dataSourceFieldSchema = z
     ...dataSourceSchema.shape,
     backup: dataSourceSchema.shape.backup
       .optional()
-      .describe('Name of the Backup. Required without storage.'),
+      .describe('Name of the Backup. Without a time, it is restored to its own time.'),
+    database: nameText('orders')
+      .optional()
+      .describe(
+        'Instead of backup: the database to copy, which may be deleted. Belay chooses the backup that reaches the time, or the latest restorable write.',
+      ),
     fallback: fallbackField.describe(
       `${fallbackField.description} With optional, a copy replaces an unreachable storage only if this is true.`,
     ),
@@ -49,7 +54,9 @@ export function dataSourceProblems(spec: Loose): readonly Problem[] {
   });
   if (dataSource['storage'] === undefined)
     return [
-      ...(dataSource['backup'] === undefined ? [problem('backup', 'is required without storage')] : []),
+      ...((dataSource['backup'] ?? dataSource['database']) === undefined
+        ? [problem('backup', 'is required without database or storage')]
+        : []),
       ...(dataSource['optional'] === undefined
         ? []
         : [problem('optional', 'needs storage instead of backup')]),
@@ -65,7 +72,7 @@ export function dataSourceProblems(spec: Loose): readonly Problem[] {
     return [
       problem('storage', 'is not supported on Zerops, where no host can read it before the members exist'),
     ];
-  const selectors = ['backup', 'namespace', 'pointInTime', 'oplogPosition'].filter(
+  const selectors = ['backup', 'database', 'namespace', 'pointInTime', 'oplogPosition'].filter(
     (field) => field in dataSource,
   );
   // A storage that the backups have left would return outdated data.

@@ -85,7 +85,9 @@ const drillSpec = z.strictObject({
     .describe('The database whose backup is tested. It may have been deleted.'),
   backup: nameText('orders-nightly-1')
     .optional()
-    .describe('Backup to restore. Defaults to the newest one, with the oplog saved after it.'),
+    .describe(
+      'Backup to restore, to its own time. By default, the drill restores the latest restorable write.',
+    ),
   storage: nameText('offsite').optional().describe('Test the newest backup on this BackupStorage.'),
   ...settings,
 });
@@ -107,6 +109,7 @@ const drillStatus = z.strictObject({
   backup: z.string().optional().describe('The Backup that is restored.'),
   sourceUid: z.string().optional().describe('Uid of the MongoDB that the result applies to.'),
   pointInTime: timestampText().optional().describe('Time up to which the oplog is replayed.'),
+  oplogPosition: z.string().optional().describe('With an oplog archive, the exact end of the replay.'),
   allFiles: z.boolean().optional().describe("The drill must read the oplog's file of its snapshot too."),
   oplogFile: oplogFileSchema
     .optional()

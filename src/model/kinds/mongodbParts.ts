@@ -19,6 +19,7 @@ import { isTimeOfDay, WEEKDAYS } from '../schema/schedule.ts';
 import { drillPolicySchema } from './drill.ts';
 import { maxParallelShardsSchema } from './parallelShards.ts';
 import { proofPolicySchema } from './proof.ts';
+import { allowLessProtectionField } from './protection.ts';
 import { MAX_COPIES } from './recoveryWindow.ts';
 
 /** Kinds of backup that can be scheduled. */
@@ -268,6 +269,7 @@ export const dataSourceSchema = z
     oplogPosition: oplogPositionField,
     pauseExpiry: pauseExpiryField,
     fallback: fallbackField,
+    allowLessProtection: allowLessProtectionField,
   })
   .check(onePoint);
 export type DataSource = DeepReadonly<z.output<typeof dataSourceSchema>>;

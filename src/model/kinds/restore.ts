@@ -11,6 +11,7 @@ import {
 import { commonStatus, envelope } from '../schema/meta.ts';
 import { fallbackField, oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
 import { oplogFileSchema } from './oplogFile.ts';
+import { allowLessProtectionField } from './protection.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
 import { omissionsSchema } from './restoreOmissions.ts';
 
@@ -21,7 +22,9 @@ const restoreSpec = z.strictObject({
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB whose data is replaced.'),
   backup: nameText('orders-nightly-1')
     .optional()
-    .describe('Name of the Backup. Required unless undo is set.'),
+    .describe(
+      'Name of the Backup. Without a time, it is restored to its own time. By default, Belay chooses the backup that reaches the time, or the latest restorable write.',
+    ),
   undo: nameText('orders-restore-1')
     .optional()
     .describe('Name of an earlier Restore. The database returns to the data that it replaced.'),
@@ -39,6 +42,7 @@ const restoreSpec = z.strictObject({
     ),
   pauseExpiry: pauseExpiryField,
   fallback: fallbackField,
+  allowLessProtection: allowLessProtectionField,
   keepFor: durationWithin({ least: 0, most: 365 * DAY, text: 'must be at most 365d' })
     .optional()
     .describe(

@@ -83,7 +83,7 @@ function userProblems(spec: Loose, given: (field: string) => boolean): readonly 
   ];
 }
 
-/** A Restore names either a backup or an earlier Restore. */
+/** A Restore reads a backup, or undoes an earlier Restore. */
 export function restoreRules(document: Loose): {
   readonly problems: readonly Problem[];
   readonly warnings: readonly Problem[];
@@ -108,8 +108,6 @@ export function restoreRules(document: Loose): {
         .filter(given)
         .map((field) => problem(field, 'cannot be combined with spec.undo; remove one of them'))
     : [];
-  if (!given('undo') && !given('backup'))
-    problems.push(problem('backup', 'is required, unless spec.undo is set'));
   if (given('pointInTime') && given('oplogPosition'))
     problems.push(problem('oplogPosition', 'cannot be combined with pointInTime; remove one of them'));
   if (given('undo') && spec['previousData'] === 'Backup')

@@ -21,7 +21,10 @@ export const remedySchema = z.strictObject({
   version: z.string().optional().describe('MongoDB version to install.'),
   backup: z.string().optional().describe('Backup to restore, cancel or validate.'),
   backupType: z.string().optional().describe('Type of the backup to create.'),
-  storage: z.string().optional().describe('BackupStorage for the backup to create, if not the main one.'),
+  storage: z
+    .string()
+    .optional()
+    .describe('BackupStorage for the backup to create, if not the main one, or to change.'),
   time: timestampText().optional().describe('Point in time to restore to.'),
   since: timestampText().optional().describe('Start of the part of the log to read.'),
   until: timestampText().optional().describe('End of the part of the log to read.'),

@@ -5,6 +5,7 @@ import { type DeepReadonly, labelText, nameText, someText, timestampText } from 
 import { valueAt } from '../schema/paths.ts';
 import { recoversOwnData } from './dataSource.ts';
 import { onePoint, oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
+import { allowLessProtectionField } from './protection.ts';
 
 export const storageSourceSchema = z
   .strictObject({
@@ -25,6 +26,7 @@ export const storageSourceSchema = z
     pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
     oplogPosition: oplogPositionField,
     pauseExpiry: pauseExpiryField,
+    allowLessProtection: allowLessProtectionField,
   })
   .check(onePoint);
 export type StorageSource = DeepReadonly<z.output<typeof storageSourceSchema>>;

@@ -5,8 +5,13 @@ import { kubectl, kubectlCreate } from './kubectl.ts';
 type Action =
   /** Work outside Belay that only the description specifies. */
   | { readonly action: 'Manual' }
-  /** With a JSON merge patch of the document, the change is one command. */
-  | { readonly action: 'EditSpec'; readonly field?: string; readonly patch?: object }
+  /** With a JSON merge patch of the document, the change is one command. With `storage`, the document is that BackupStorage. */
+  | {
+      readonly action: 'EditSpec';
+      readonly field?: string;
+      readonly patch?: object;
+      readonly storage?: string;
+    }
   | { readonly action: 'StartAgent'; readonly host: string; readonly member?: string }
   /** Only the operator knows the node, so it adds the command. */
   | { readonly action: 'TaintNode' }
@@ -154,6 +159,9 @@ const option = (flag: string, value: string | undefined): readonly string[] =>
 
 const OVERRIDE_REASON = 'apply the pending change';
 
+const patchedObject = ({ storage }: { readonly storage?: string }, database: string): readonly string[] =>
+  storage === undefined ? ['mongodb', database] : ['backupstorage', storage];
+
 function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string | null {
   switch (remedy.action) {
     case 'Manual':
@@ -164,7 +172,7 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
       return null;
     case 'EditSpec':
       return remedy.patch
-        ? belay(namespace, 'patch', 'mongodb', name, '-p', JSON.stringify(remedy.patch))
+        ? belay(namespace, 'patch', ...patchedObject(remedy, name), '-p', JSON.stringify(remedy.patch))
         : null;
     case 'AddHost':
       return belay(null, 'host', 'token');
@@ -296,7 +304,14 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
       return operation('OverrideWindows', { reason: OVERRIDE_REASON });
     case 'EditSpec':
       return remedy.patch
-        ? kubectl(namespace, 'patch', 'mongodb', name, '--type=merge', '-p', JSON.stringify(remedy.patch))
+        ? kubectl(
+            namespace,
+            'patch',
+            ...patchedObject(remedy, name),
+            '--type=merge',
+            '-p',
+            JSON.stringify(remedy.patch),
+          )
         : kubectl(namespace, 'edit', 'mongodb', name);
     case 'FreeDisk':
     case 'InstallVersion':

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { database } from '../../../test/support/operator.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { ApiError } from '../http.ts';
 import { Halt, pending } from '../plan/status.ts';
 import * as backups from './backups.ts';
@@ -12,9 +13,9 @@ const specFor = (storage: string) => ({ backup: { storage }, dataSource: { stora
 const NO_SECRET = new Halt(pending('SecretMissing', 'Secret shop/s3-keys does not exist'));
 
 /** What is published for the storage `main` while publishing that storage fails with `error`. */
-async function published(error: Error, previous?: object) {
+async function published(error: Error, previous?: object, wanted: Loose = specFor('main')) {
   vi.spyOn(backups, 'publishStorage').mockRejectedValue(error);
-  const db = database(specFor('main'));
+  const db = database(wanted);
   const scope = new Scope({} as Context, db.resource, () => {});
   Object.assign(scope, { related: () => [] });
   const config = (previous ? { processes: [{ hostname: 'db-0' }], belay: { spec: previous } } : {}) as never;
@@ -31,6 +32,11 @@ test.each([
     outcome: { phase, reason: 'DataSourceUnavailable', message: expect.stringContaining(error.message) },
   }),
 );
+
+test('a new database with only a backup section waits for its storage too', () =>
+  expect(published(NO_SECRET, undefined, { backup: { storage: 'main' } })).rejects.toMatchObject({
+    outcome: { phase: 'Pending', reason: 'DataSourceUnavailable' },
+  }));
 
 test.each([{}, specFor('old'), specFor('main')])(
   'a running database keeps %j while its storage is unusable',

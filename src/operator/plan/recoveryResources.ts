@@ -58,8 +58,12 @@ export function recoveryProblems(kind: string, spec: Loose): readonly Problem[] 
   if (kind === 'RestoreDrill') return problemsOf(drillResourceSchema, spec, 'spec');
   if (kind === 'BackupStorage') return problemsOf(storageProjectSchema, spec, 'spec');
   if (kind !== 'MongoDB') return [];
+  const { database, storage } = mapAt(spec, 'dataSource');
   return [
     ...(hasStorageSource(spec) ? problemsOf(storageSourceSchema, spec['dataSource'], 'spec.dataSource') : []),
+    ...(database !== undefined && storage === undefined
+      ? [{ path: 'spec.dataSource.storage', message: 'is required with database on Kubernetes' }]
+      : []),
     ...(mapAt(spec, 'backup', 'drill')['hosts'] === undefined
       ? []
       : [

@@ -88,10 +88,10 @@ test('names each quantity that Kubernetes would refuse', () => {
   ]);
 });
 
-test('a Restore needs a backup or a point in time', () => {
+test('a Restore needs neither a backup nor a point in time', () => {
   const problems = (spec: object) =>
     paths(check(object('Restore', 'x', { spec: { mongodbResourceRef: { name: 'db' }, ...spec } })).problems);
-  expect(problems({})).toEqual(['spec.backup']);
+  expect(problems({})).toEqual([]);
   expect(problems({ pointInTime: '2026-01-01T00:00:00Z' })).toEqual([]);
 });
 

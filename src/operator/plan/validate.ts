@@ -50,14 +50,7 @@ function checkKind(resource: Manifest, spec: Loose, previous: Manifest | undefin
   if (resource.kind === 'MongoDB') return checkDatabase(resource, spec, server);
   if (resource.kind === 'ClusterMongoDBRole') return checkRole(spec);
   const current = previous && check(previous).object;
-  // The control plane chooses the backup for a point in time.
-  const implied = resource.kind === 'Restore' &&
-    ('pointInTime' in spec || 'oplogPosition' in spec) &&
-    !('undo' in spec) && { backup: 'automatic' };
-  const result = validate(
-    documentOf(resource, { ...implied, ...spec }),
-    current === undefined ? {} : { current },
-  );
+  const result = validate(documentOf(resource, spec), current === undefined ? {} : { current });
   return {
     ...result,
     problems: [...result.problems, ...referenceProblems(resource, spec)],

@@ -36,6 +36,7 @@ import {
   refuseRunningRestore,
   restoreSettingsWarnings,
 } from './restores.ts';
+import { withRestoreTarget } from './restoreTarget.ts';
 import { deletedByChange, deletionWarnings } from './retention.ts';
 import { applySecret, type Outcome } from './secretDocuments.ts';
 import { recordSpecChange } from './specChanges.ts';
@@ -164,9 +165,10 @@ async function applyOver(
   authorizeZerops(deps, conditions, given);
   checkManager(current, conditions.manager);
   if (current === null) await refuseWatchedTarget(deps.store, given);
+  const targeted = await withRestoreTarget(deps, given, current);
   const versioned = await withExactVersion(
     deps,
-    withOwner(withStoredBackupChoices(given, current, conditions.manager), current, conditions.by),
+    withOwner(withStoredBackupChoices(targeted, current, conditions.manager), current, conditions.by),
     current,
     conditions.exactVersion,
   );

@@ -25,7 +25,6 @@ import { SWAPPING } from '../../mongodb/plan/protection/collectionRestore/status
 import { swapProblems } from '../../mongodb/plan/protection/collectionRestore/swaps.ts';
 import { acceptRestore } from '../../mongodb/plan/protection/restore/accept.ts';
 import { restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
-import { encryptionProblems } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { contentNotes } from '../../mongodb/plan/protection/restore/contents.ts';
 import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
 import { plannedSettingsNotes, type SettingsInput } from '../../mongodb/plan/protection/restore/settings.ts';
@@ -34,6 +33,7 @@ import { keptFor, withRestore } from '../../mongodb/plan/protection/restore/stat
 import type { RestoreProblem, RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
 import { undoRefusal } from '../../mongodb/plan/protection/restore/undoRefusal.ts';
 import type { ApiDeps } from '../deps.ts';
+import { protectionProblems } from './copyProtection.ts';
 import { laterWriteNotes, laterWriteProblems } from './latestWrites.ts';
 import { desiredOfNew, sceneOf, swapsOf } from './scene.ts';
 
@@ -83,7 +83,11 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
     ? state.restore?.initialRestore !== 'proven'
     : state.searchesOwnData || awaitsClone(state);
   if (awaitsData && holdOf(scene) === undefined && !(state.sourceChoices && spec.namespaces.length === 0))
-    return refused('is still restoring its spec.dataSource; wait until it is Ready');
+    return refused(
+      state.searchesOwnData
+        ? 'is still searching its storage for earlier data; its status shows the result'
+        : 'is still restoring its spec.dataSource; wait until it is Ready',
+    );
   const request = await requestOf(deps, key, spec);
   const collections = collectionRequest(state, request, spec);
   if (spec.undo !== undefined && collections === null && keptFor(state, spec.undo) === undefined) {
@@ -93,7 +97,13 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   const accepted = collections === null ? acceptRestore(scene, request) : undefined;
   const found = collections === null ? [] : collectionProblems(scene, collections);
   const refusals = accepted?.ok === false ? accepted.error : found;
-  const problems = refusals.length === 0 ? await sourceProblems(deps, request, spec) : refusals;
+  const problems =
+    refusals.length === 0
+      ? [
+          ...(await sourceProblems(deps, request, spec)),
+          ...(await protectionProblems(deps, target, cluster.spec, spec)),
+        ]
+      : refusals;
   return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
 }
 
@@ -121,12 +131,10 @@ async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): 
       },
     ];
   const request = await requestOf(deps, key, restore);
-  const backup = await deps.store.get(backupKeyOf(key.namespace, restore));
-  const storage = backup && (await deps.store.get(storageKeyOf(backup)));
   return [
     ...restoreProblems(request, desired, initialState(desired)),
     ...(await sourceProblems(deps, request, restore)),
-    ...(backup && storage ? encryptionProblems(storage, backup.status ?? {}, spec) : []),
+    ...(await protectionProblems(deps, key, spec, restore)),
   ].map(({ field, message }) => ({ path: `spec.dataSource.${field}`, message }));
 }
 

@@ -20,6 +20,7 @@ import { ApiError, invalidRequest, notFound, parse } from '../features/projects/
 import { restoreDetail } from '../http/auditRequest.ts';
 import { applyDocument, deleteObject } from '../objects/objects.ts';
 import { presentObject } from '../objects/present.ts';
+import { chooseTarget } from '../objects/restoreTarget.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
 import { databaseOf, managerFor, ownObject, owns, sourceProblems, storageProblems } from './objects.ts';
 import { type ProjectCall, type ProjectRoute, page, route, serveInProject } from './route.ts';
@@ -173,7 +174,10 @@ async function applyJob(
         'DEPLOYMENT_NOT_READY',
         'the deployment does not exist or its config is not applied yet',
       );
-    if (omitsBackup) spec['backup'] = await backupForTime(call, database, spec);
+    const hasPoint = (spec['pointInTime'] ?? spec['oplogPosition']) !== undefined;
+    const refusal = (message: string): Error => invalidRequest([{ path: 'spec.backup', message }]);
+    if (omitsBackup && hasPoint) spec['backup'] = await backupForTime(call, database, spec);
+    else if (omitsBackup) Object.assign(spec, await chooseTarget(deps, database.metadata, spec, refusal));
     else if (kind === 'Restore') await importNamed(call, textAt(spec, 'backup'));
     const [backup, namespace] = [textAt(spec, 'backup'), textAt(spec, 'backupNamespace')];
     const problems = [
@@ -181,7 +185,7 @@ async function applyJob(
       ...(await sourceProblems(deps.store, project, 'spec.backup', backup, namespace)),
     ];
     if (problems.length > 0) throw invalidRequest(problems);
-  } else if (omitsBackup && isKind(existing, 'Restore')) spec['backup'] = existing.spec.backup;
+  }
   return apply(call, kind, { ...spec, mongodbResourceRef: { name: project.database } });
 }
 

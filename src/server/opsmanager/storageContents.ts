@@ -145,8 +145,10 @@ export async function resolveDataSource(
   const { backup, pointInTime, oplogPosition } = chosen.value;
   audit.changed = (await importBackup(deps.store, backup.listed)) !== null;
   audit.target = `Backup/${backup.name}`;
-  const { pauseExpiry } = wanted;
-  return { dataSource: { backup: backup.name, pointInTime, oplogPosition, pauseExpiry } };
+  const { pauseExpiry, allowLessProtection } = wanted;
+  return {
+    dataSource: { backup: backup.name, pointInTime, oplogPosition, pauseExpiry, allowLessProtection },
+  };
 }
 
 /** Yields the backups of each of the project's storages. */

@@ -1,6 +1,7 @@
 import { markBackupDefaults } from './backupDefaults.ts';
 import { addCodes } from './codes.ts';
 import { shortenCronSteps } from './cronSteps.ts';
+import { keepUnencryptedClones } from './encryptedClones.ts';
 import { completeFirstState } from './firstState.ts';
 import { applySpecRevision } from './specRevision.ts';
 import type { Rewrite, Stored } from './stored.ts';
@@ -14,6 +15,7 @@ const REWRITES: readonly Rewrite[] = [
   shortenCronSteps,
   // The defaults that 0.8.0 changed.
   markBackupDefaults,
+  keepUnencryptedClones,
 ];
 
 /** Gives an object of 0.7.0 or earlier its current form, in which it does what it did before. */

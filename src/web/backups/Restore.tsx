@@ -8,7 +8,6 @@ import { selectorsOf } from '../../model/display/destructiveWrites.ts';
 import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
 import { databaseOf, sameDatabase } from '../../model/kinds/restoreNames.ts';
 import { hasOplog, reachOf } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
-import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { documentOf, useRelated } from '../api/client.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
@@ -19,9 +18,9 @@ import { NameInput } from './NameInput.tsx';
 import { RecoveryTimeline } from './RecoveryTimeline.tsx';
 import {
   atTime,
+  cloneSpecOf,
   isRowOf,
   isSnapshot,
-  latestMoment,
   type Point,
   pointsOf,
   type Source,
@@ -73,11 +72,11 @@ export function Restore({ database }: DatabaseProps): ReactNode {
 }
 
 /** Begins with the answers in the address, and keeps them there. */
-function useAnswers({ database, points }: Props): readonly [Answers, (fields: Partial<Answers>) => void] {
+function useAnswers({ database }: DatabaseProps): readonly [Answers, (fields: Partial<Answers>) => void] {
   const { edit } = useRights(database);
   const [answers, setAnswers] = useState(
     (): Answers => ({
-      ...answersIn(location, latestMoment(database, points)),
+      ...answersIn(location),
       ...(!edit && { where: 'inPlace' }),
     }),
   );
@@ -94,7 +93,7 @@ function useAnswers({ database, points }: Props): readonly [Answers, (fields: Pa
 }
 
 function Flow({ database, points }: Props): ReactNode {
-  const [form, set] = useAnswers({ database, points });
+  const [form, set] = useAnswers({ database });
   const { moment } = form;
   const search = useWriteSearch(database, form.searched, (searched) => set({ searched }));
   const namesBefore = (chosen: Moment): readonly string[] => {
@@ -283,6 +282,13 @@ function When({
   return (
     <Card title="2. To when?">
       <div className="choices">
+        <Radio
+          name="when"
+          label="The latest data"
+          description="Every write that has been saved."
+          checked={moment.kind === 'latest'}
+          onChange={() => choose({ kind: 'latest' })}
+        />
         <Radio
           name="when"
           label="A point in time"
@@ -486,10 +492,7 @@ function Finish({ database, form, source }: DatabaseProps & { form: Form; source
     } else if (where === 'inPlace') {
       setJob({ title: `Restore ${namespace}/${name}`, kind: 'Restore', spec: inPlace });
     } else {
-      const spec = specForBackup(backup, undefined, database.spec, {
-        storage: database.spec.storage,
-        dataSource: whole,
-      });
+      const spec = cloneSpecOf(database, backup, whole);
       navigate('/new', {
         state: { clone: documentOf('MongoDB', { name: cloneName(form, name), namespace }, spec) },
       });

@@ -1,14 +1,22 @@
 /** The moment that a restore returns to, and the backup that reaches it. */
 import type { WriteRow } from '../../api/oplogSearch.ts';
 import { parsePosition } from '../../base/oplogPosition.ts';
+import { definedFields } from '../../base/records.ts';
 import { err, ok, type Result } from '../../base/result.ts';
 import { formatMoment, type Millis, SECOND } from '../../base/units.ts';
 import { describeRow } from '../../model/display/destructiveWrites.ts';
+import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
+import { type Loose, mapAt } from '../../model/schema/paths.ts';
+import { replacedDataProblem, withoutReplaced } from '../../mongodb/plan/protection/backup/catalog/latest.ts';
 import {
   type Candidate,
+  latestProblem,
+  latestTargetOf,
   type RestoreTarget,
+  reachOf,
   selectBackup,
 } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import type { Backup, MongoDB } from '../api/types.ts';
 import { databaseUrl, inputTime, utc } from '../ui/format.ts';
 import { type ChosenWrite, type Moment, momentParameters } from './restoreForm.ts';
@@ -48,13 +56,6 @@ export const pointsOf = (database: MongoDB, backups: readonly Backup[]): readonl
 export const restoreUrl = ({ metadata }: MongoDB, moment?: Moment): string =>
   databaseUrl(metadata, 'restore') + (moment ? `?${new URLSearchParams(momentParameters(moment))}` : '');
 
-export function latestMoment({ status }: MongoDB, points: readonly Point[]): Moment {
-  const end = status?.backup?.restorable.at(-1)?.to;
-  const [newest] = points;
-  const isLatest = end !== undefined && Date.parse(end) >= (newest?.at ?? 0);
-  return isLatest ? atTime(end) : { kind: 'backup', backup: newest?.name ?? '' };
-}
-
 export interface Source {
   readonly backup: Point;
   readonly target: RestoreTarget;
@@ -76,6 +77,20 @@ export function sourceOf(
     return found.ok ? ok({ backup: found.value as Point, ...rest }) : found;
   };
   const startOf = (second: Millis): string => `${Math.floor(second / SECOND)}:0`;
+  if (moment.kind === 'latest') {
+    const found = selectBackup(withoutReplaced(points, metadata), {
+      database: metadata.name,
+      uid: metadata.uid,
+      latest: true,
+    });
+    if (!found.ok) return found;
+    const problem = replacedDataProblem(found.value) ?? latestProblem(found.value);
+    if (problem !== null) return err(problem);
+    const [target, at] = [latestTargetOf(found.value), reachOf(found.value)];
+    const position = target.oplogPosition ?? startOf(target.pointInTime ? at : at + SECOND);
+    const text = `with its latest saved write, of ${utc(at)} UTC`;
+    return ok({ backup: found.value as Point, target, at, position, text });
+  }
   if (moment.kind === 'backup') {
     const at = points.find(({ name }) => name === moment.backup)?.at ?? 0;
     const text = `as it was at ${utc(at)} UTC`;
@@ -96,4 +111,31 @@ export function sourceOf(
     { target: { oplogPosition: position }, at: Date.parse(time), position, text },
     points.filter(isSnapshot),
   );
+}
+
+/** The members, volumes and memory of a database or of one of its parts. */
+function sizeOf(part: unknown): Loose {
+  const { members, memberConfig, resources, storage } = mapAt(part);
+  return definedFields({ members, memberConfig, resources, storage });
+}
+
+/** The spec of a clone that is as large as its source. The backup decides the number of shards. */
+export function cloneSpecOf({ spec }: MongoDB, backup: Point, dataSource: Loose): Loose {
+  // The spec describes only Belay's hidden member.
+  if (isBackupsOnlySpec(spec))
+    return specForBackup(backup, undefined, spec, { storage: spec.storage, dataSource });
+  const sharded = spec.type === 'ShardedCluster' && {
+    mongodsPerShardCount: spec.mongodsPerShardCount,
+    configServerCount: spec.configServerCount,
+    mongosCount: spec.mongosCount,
+    shard: sizeOf(spec.shard),
+    configSrv: sizeOf(spec.configSrv),
+    mongos: sizeOf(spec.mongos),
+  };
+  const members = spec.type === 'ReplicaSet' ? spec.members : 1;
+  return specForBackup(backup, sharded ? undefined : members, spec, {
+    ...sizeOf(spec),
+    ...sharded,
+    dataSource,
+  });
 }

@@ -4,10 +4,10 @@ import { damageBefore } from './damage.ts';
 import { type Answers, addressOf, answersIn, type Moment } from './restoreForm.ts';
 
 const time = '2026-11-29T10:00:00Z';
-const LATEST: Moment = { kind: 'backup', backup: 'newest' };
-const read = (address: string): Answers => answersIn(new URL(address, 'http://127.0.0.1'), LATEST);
+const read = (address: string): Answers => answersIn(new URL(address, 'http://127.0.0.1'));
 
 test.each<Moment>([
+  { kind: 'latest' },
   { kind: 'time', time: '2026-11-29T10:00' },
   { kind: 'time', time: '' },
   { kind: 'backup', backup: 'first' },

@@ -12,6 +12,7 @@ export interface ChosenWrite {
 }
 
 export type Moment =
+  | { readonly kind: 'latest' }
   /** The time is the value of a datetime-local input. */
   | { readonly kind: 'time'; readonly time: string }
   | { readonly kind: 'backup'; readonly backup: string }
@@ -71,13 +72,14 @@ export function restoredName(form: Form): string {
 }
 
 export function momentParameters(moment: Moment): Readonly<Record<string, string>> {
+  if (moment.kind === 'latest') return {};
   if (moment.kind === 'backup') return { backup: moment.backup };
   if (moment.kind === 'time') return { time: moment.time };
   const { position = '', time, backup, description } = moment.write ?? {};
   return { position, ...(time && { time }), ...(backup && { backup }), ...(description && { description }) };
 }
 
-function momentIn(query: URLSearchParams): Moment | undefined {
+function momentIn(query: URLSearchParams): Moment {
   const [position, backup, time] = [query.get('position'), query.get('backup'), query.get('time')];
   if (position !== null) {
     if (position === '' || Number.isNaN(Date.parse(time ?? ''))) return { kind: 'write' };
@@ -85,7 +87,7 @@ function momentIn(query: URLSearchParams): Moment | undefined {
     return { kind: 'write', write: { position, time: time!, description, ...(backup && { backup }) } };
   }
   if (backup !== null) return { kind: 'backup', backup };
-  return time === null ? undefined : { kind: 'time', time };
+  return time === null ? { kind: 'latest' } : { kind: 'time', time };
 }
 
 const DEFAULTS: Form = {
@@ -108,7 +110,7 @@ export function addressOf({ moment, searched, names, ...form }: Answers): string
 }
 
 /** A missing or invalid value gets its default. */
-export function answersIn({ search, hash }: Pick<URL, 'search' | 'hash'>, latest: Moment): Answers {
+export function answersIn({ search, hash }: Pick<URL, 'search' | 'hash'>): Answers {
   const query = new URLSearchParams(search);
   const what = query.get('what');
   const [since, until] = [query.get('since') ?? '', query.get('until') ?? ''];
@@ -122,7 +124,7 @@ export function answersIn({ search, hash }: Pick<URL, 'search' | 'hash'>, latest
     restoreAs: query.get('restoreAs') ?? '',
     keepsData: query.get('keepsData') !== 'false',
     pausesExpiry: query.get('pausesExpiry') === 'true',
-    moment: momentIn(query) ?? latest,
+    moment: momentIn(query),
     ...(hasPeriod && { searched: { since: Number(since), until: Number(until) } }),
   };
 }

@@ -111,7 +111,13 @@ test('a database with two histories offers a restore of each, and starts with th
   const stack = await startWithoutPbm();
   onTestFinished(() => stack.stop());
   for (const id of [1, 2]) {
-    const earlier = await Database.create(stack, 'shop', { ...SPEC, dataSource: undefined });
+    // A database that gets its backups later does not search for earlier ones.
+    const earlier = await Database.create(stack, 'shop', {
+      ...SPEC,
+      dataSource: undefined,
+      backup: undefined,
+    });
+    await earlier.change(windowPolicy());
     await insert(earlier, 'shop.orders', [id]);
     await untilRestorable(stack);
     await earlier.delete();
@@ -120,7 +126,7 @@ test('a database with two histories offers a restore of each, and starts with th
   await db.apply({});
   expect(await db.blocked('DataSourceUnavailable')).toContain('several databases had this name');
   const { remedies = [] } = (await db.status()) as MongoDBStatus;
-  expect(remedies.map(({ action }) => action)).toEqual(['RestoreBackup', 'RestoreBackup']);
+  expect(remedies.map(({ action }) => action)).toEqual(['RestoreBackup', 'RestoreBackup', 'AcceptDataLoss']);
   const choose = () => stack.run(...remedies[1]!.command!.split(' ').slice(1), '--yes');
   await expect(choose()).rejects.toThrow('set spec.version to "7.0"');
   await db.apply({ version: MONGODB_7 });

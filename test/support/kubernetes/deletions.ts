@@ -173,6 +173,24 @@ class Database {
     await until('DataMissing to end', async () => (await this.missing()) === undefined, 60_000);
   }
 
+  /** Applies the database without `dataSource`, and expects it to wait for a choice. Returns the message of the block. */
+  async expectChoice(): Promise<string> {
+    await this.apply();
+    const { message } = await until(
+      `the choice for ${this.#name}`,
+      async () => (await this.status())?.problems?.find(({ code }) => code === 'DataSourceUnavailable'),
+      480_000,
+    );
+    expect((await this.status()).primary).toBeFalsy();
+    return message;
+  }
+
+  /** Follows the advice of a database that waits for a choice. */
+  async choose(action: 'RestoreBackup' | 'AcceptDataLoss'): Promise<void> {
+    await follow(this.#team, this.#name, action);
+    await this.start();
+  }
+
   async expectEmptyStart(): Promise<void> {
     expect(await until('DataMissing', () => this.missing(), 120_000)).toBe('StartedEmpty');
     expect(await this.ids()).toEqual([]);

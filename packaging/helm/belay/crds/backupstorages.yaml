@@ -70,7 +70,7 @@ spec:
                         name: {description: Name of the secret., type: string}
                         key: {description: Key in the secret that contains the value., type: string, minLength: 1}
                     recordSecrets: {description: "Save the users' passwords and the CA's key beside the backups, if an admin has set or approved the storage. Defaults to true. Databases in pods never save them.", type: boolean}
-                requireEncryptedClones: {description: Refuse a clone without encryption at rest if the source of its backup had it., type: boolean}
+                requireEncryptedClones: {description: Refuse to restore a backup into a database without encryption at rest if its source had it. Defaults to true., type: boolean}
                 readOnly: {description: "Only restore snapshots from the storage, and write nothing to it, not even a test file.", type: boolean}
                 opsManager:
                   description: Used while no MongoDB names this storage. Defaults to the ConfigMap belay-project.

@@ -35,7 +35,7 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                   properties:
                     name: {description: Name of the MongoDB in this namespace., type: string}
-                backup: {description: "Backup to restore. Defaults to the newest one, with the oplog saved after it.", type: string}
+                backup: {description: "Backup to restore, to its own time. By default, the drill restores the latest restorable write.", type: string}
                 storage: {description: Test the newest backup on this BackupStorage., type: string}
                 query:
                   description: A query that the restored data must satisfy.

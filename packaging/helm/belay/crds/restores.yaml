@@ -42,6 +42,7 @@ spec:
                 skipChecks: {description: "Let PBM restore a backup or time that Belay would refuse, without corrections. The result may differ from the source.", type: boolean}
                 pauseExpiry: {description: "Keep the TTL monitor off, so that TTL indexes delete no restored documents until a ResumeExpiry operation.", type: boolean}
                 fallback: {description: "Set to false to read only the backup's own storage. By default, a restore turns to another storage that has the same data if the first one fails.", type: boolean}
+                allowLessProtection: {description: "Accept a weaker TLS mode than the backup's database had, the lack of its client certificates, or public access that it did not allow.", type: boolean}
                 keepFor: {description: How long the previous data is kept after the restore. Defaults to 24h., type: string}
                 startWithin: {description: The restore fails if it has not started after this time. Defaults to 30m., type: string}
                 backupNamespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}

@@ -226,7 +226,7 @@ test('commands report results and mistakes with their exit codes', async () => {
     ['backup drill orders --backup bad', 4, 'no successful backup named bad'],
     ['backup drill orders --filter {}', 2, '--collection'],
     ['backup drill orders --collection a.b --min-count x', 4, 'minCount'],
-    ['restore create orders', 2, '--backup or --time'],
+    ['restore create orders', 2, 'add --yes'],
     ['restore create orders --time yesterday', 2, '--time'],
     ['restore create orders --time 2001-01-01T00:00:00Z', 4, 'restorable: 1970'],
     ['restore clone orders copy --no-wait', 0, 'mongodb/copy created from backup good'],
@@ -277,7 +277,7 @@ test('a clone of a database in pods is refused unless a host has joined', async 
   });
 });
 
-test('a document without encryption at rest is refused by clone, and by apply if the storage requires it', async () => {
+test('a document without encryption at rest is refused, unless the storage allows it', async () => {
   const good = await stored('Backup', 'good');
   const sets = [
     { name: 'orders', options: { 'security.enableEncryption': true }, settings: {}, members: [] },
@@ -300,13 +300,13 @@ test('a document without encryption at rest is refused by clone, and by apply if
   });
   const refusal = { code: 4, err: expect.stringContaining('was encrypted at rest') };
   expect(await run('restore clone orders copy --backup secret -f -', { stdin })).toMatchObject(refusal);
-  expect(await run('apply --dry-run -f -', { stdin })).toMatchObject({
+  expect(await run('apply -f -', { stdin })).toMatchObject(refusal);
+  const spec = { type: 'Filesystem', path: '/b', requireEncryptedClones: false };
+  await store.create({ kind: 'BackupStorage', namespace: 'default', name: 'main', spec });
+  expect(await run('apply -f -', { stdin })).toMatchObject({
     code: 0,
     err: expect.stringContaining('is not encrypted at rest'),
   });
-  const spec = { type: 'Filesystem', path: '/b', requireEncryptedClones: true };
-  await store.create({ kind: 'BackupStorage', namespace: 'default', name: 'main', spec });
-  expect(await run('apply -f -', { stdin })).toMatchObject(refusal);
 });
 
 test('restore find shows each result once while it reads, and lists the newest first except in JSON', async () => {

@@ -9,6 +9,10 @@ import { unsavedWritesText } from '../../../model/kinds/deletion.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import {
+  replacedDataProblem,
+  withoutReplaced,
+} from '../../../mongodb/plan/protection/backup/catalog/latest.ts';
+import {
   type Candidate,
   continuedBy,
   latestProblem,
@@ -18,7 +22,6 @@ import {
   selectBackup,
   selectorFor,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
-import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
 import {
   deletedSourceOf,
   specForBackup,
@@ -68,16 +71,21 @@ const read = <Plural extends string>(
   name: string,
 ): Promise<ObjectOf<Plural>> => getObject(client, plural, namespace, name);
 
+const lacksTarget = ({ backup, time, position }: Options): boolean =>
+  (backup ?? time ?? position) === undefined;
+
+const wantsLatest = (options: Options): boolean => options['time'] === LATEST || lacksTarget(options);
+
 /** The values of --time and --position, with `latest` resolved for this backup. */
 async function targetOf(context: Context, backup: string, options: Options): Promise<RestoreTarget> {
   const oplogPosition = text(options, 'position');
-  if (options['time'] !== LATEST) return { pointInTime: text(options, 'time'), oplogPosition };
+  if (!wantsLatest(options)) return { pointInTime: text(options, 'time'), oplogPosition };
   const namespace = text(options, 'backupNamespace') ?? context.namespace;
   const object = await withLastWrites(context, namespace, backup);
   if (object.status?.state === 'Missing')
     throw new BelayError('Refused', `backup ${backup} is Missing, so the end of its oplog is unknown`, {
       retry: 'later',
-      fix: 'bring its files back and wait for the next storage check, or omit --time',
+      fix: 'bring its files back and wait for the next storage check, or pass --backup without --time',
     });
   const mayContinue = object.status?.rangeEndCode === 'SegmentLost' && options['storage'] === undefined;
   const others = mayContinue ? await listCandidates({ ...context, namespace }) : [];
@@ -85,6 +93,9 @@ async function targetOf(context: Context, backup: string, options: Options): Pro
     others.map(({ status }) => status),
     candidateOf(object),
   );
+  const replaced = lacksTarget(options) ? replacedDataProblem(candidate) : null;
+  if (replaced !== null)
+    throw refused(replaced, 'wait for a backup; for the earlier data, add --time latest');
   const problem = latestProblem(candidate);
   if (problem !== null) throw refused(problem, 'to restore to a time, pass it as --time');
   return latestTargetOf(candidate);
@@ -98,11 +109,13 @@ function usersOf(options: Options): string | undefined {
 }
 
 async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
-  const latest = options['time'] === LATEST;
+  const latest = wantsLatest(options);
   const oplogPosition = text(options, 'position');
   const point = latest ? undefined : pointOf({ pointInTime: text(options, 'time'), oplogPosition });
-  const candidates = await onStorage(context, await listCandidates(context), text(options, 'storage'));
+  const listed = await onStorage(context, await listCandidates(context), text(options, 'storage'));
   const source = await findDatabase(context, database);
+  const current = { namespace: context.namespace, name: database, uid: source?.metadata.uid };
+  const candidates = latest && options['backup'] === undefined ? withoutReplaced(listed, current) : listed;
   // The server looks for the files of a Missing backup again.
   const missing = candidates.find(
     ({ name, status }) =>
@@ -170,15 +183,10 @@ export async function drill(context: Context, options: Options, database: string
 }
 
 export async function createRestore(context: Context, options: Options, database: string): Promise<void> {
-  const { time, position: oplogPosition, backupNamespace, as: restoreAs, replace } = options;
+  const { backupNamespace, as: restoreAs, replace, allowLessProtection } = options;
   const namespaces = selectedCollections(options);
   if ((restoreAs ?? replace) !== undefined && namespaces === undefined)
     throw usage(`${replace ? '--replace' : '--as'} needs --collection`, 'add --collection DB.COLLECTION');
-  if ((options['backup'] ?? time ?? oplogPosition) === undefined)
-    throw usage(
-      '--backup or --time is required',
-      `list the backups with: ${belay(context.namespace, 'backup', 'list', database)}`,
-    );
   if (backupNamespace !== undefined && options['backup'] === undefined)
     throw usage('--backup-namespace needs --backup', 'add --backup NAME');
   const named = options['storage'] === undefined ? text(options, 'backup') : undefined;
@@ -192,6 +200,7 @@ export async function createRestore(context: Context, options: Options, database
     restoreAs,
     replace,
     users: usersOf(options),
+    allowLessProtection,
   });
 }
 
@@ -258,15 +267,10 @@ export async function clone(context: Context, options: Options, source: string, 
     backup: backup.name,
     ...target,
     pauseExpiry: options['pauseExpiry'],
+    allowLessProtection: options['allowLessProtection'],
     ...fallbackOf(options),
   };
   const spec = { ...mapAt(document, 'spec'), dataSource };
-  const unencrypted = file === undefined ? null : lostEncryption(backup.status, spec);
-  if (unencrypted !== null)
-    throw refused(
-      unencrypted,
-      `add the encryption options to ${file}; for an unencrypted copy, set spec.dataSource there and apply it`,
-    );
   const database = await create(context, { ...document, spec });
   if (!context.quiet)
     for (const warning of cloneWarnings(await listCandidates(context), backup, original, spec, options))
@@ -377,7 +381,7 @@ function cloneWarnings(
 ): readonly string[] {
   const warnings: string[] = [];
   const { source, restoreTo = '' } = backup.status;
-  const time = text(options, 'time');
+  const time = wantsLatest(options) ? LATEST : text(options, 'time');
   const end =
     time === LATEST
       ? reachOf(backup)

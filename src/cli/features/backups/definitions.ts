@@ -78,7 +78,7 @@ export function backupCommands(program: CliCommand): void {
     .subcommand('drill <database>', 'test a backup by restoring it into a scratch database')
     .waits(FINISH, '24h')
     .option('--name <name>', 'name of the RestoreDrill (default: generated)')
-    .option('--backup <name>', 'backup to test (default: the newest, with its oplog)')
+    .option('--backup <name>', 'backup to test (default: the latest restorable write)')
     .option('--storage <name>', 'test the newest backup on this BackupStorage')
     .option('--collection <db.collection>', 'collection to query after the restore')
     .option('--filter <json>', 'query filter in Extended JSON (default: {})')
@@ -99,6 +99,15 @@ export function backupCommands(program: CliCommand): void {
     )
     .run(action('drill'));
 }
+
+const BACKUP_TO_RESTORE =
+  'backup to restore; without --time, to its own time (default: the one that reaches --time)';
+
+const allowLessProtection = (): Option =>
+  new Option(
+    '--allow-less-protection',
+    "accept weaker TLS settings or more public access than the backup's database had",
+  );
 
 const storage = (): Option =>
   new Option('--storage <name>', 'read only this BackupStorage (default: whichever has the data and works)');
@@ -139,14 +148,15 @@ export function restoreCommands(program: CliCommand): void {
   const time = (): Option =>
     new Option(
       '--time <timestamp>',
-      'point in time to restore to, such as 2026-11-29T10:00:00Z, an age such as 15m, or latest for the end of the saved oplog',
+      'point in time to restore to, such as 2026-11-29T10:00:00Z, an age such as 15m, or latest for the end of the saved oplog (default without --backup: latest)',
     );
   replacing(restore.subcommand('create <database>', "replace a database's data with a backup"))
-    .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
+    .option('--backup <name>', BACKUP_TO_RESTORE)
     .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
     .addOption(storage())
     .addOption(time())
     .addOption(position())
+    .addOption(allowLessProtection())
     .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', collect)
     .option(
       '--databases <names>',
@@ -184,11 +194,12 @@ export function restoreCommands(program: CliCommand): void {
       'create a database from a backup of another, which may be deleted',
     )
     .waits(FINISH, '24h')
-    .option('--backup <name>', 'backup to restore (default: the newest)')
+    .option('--backup <name>', BACKUP_TO_RESTORE)
     .addOption(storage())
     .addOption(time())
     .addOption(position())
     .addOption(pauseExpiry())
+    .addOption(allowLessProtection())
     .option(
       '--members <number>',
       'members of each replica set (default: 3, or fewer like a sharded source)',
@@ -202,7 +213,7 @@ export function restoreCommands(program: CliCommand): void {
     )
     .examples(
       'belay restore clone orders orders-copy --members 1',
-      'belay restore clone orders orders --time latest -f orders.yaml',
+      'belay restore clone orders orders -f orders.yaml',
     )
     .run(action('clone'));
   restore

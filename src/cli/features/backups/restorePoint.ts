@@ -5,6 +5,7 @@ import { BelayError, ignoring } from '../../../base/error.ts';
 import { type Result, valueOr } from '../../../base/result.ts';
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { readProblemOf } from '../../../model/kinds/storageTypes.ts';
+import { withCommonUids } from '../../../mongodb/plan/protection/backup/catalog/latest.ts';
 import { type Candidate, reachOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, inform, warn } from '../../core/context.ts';
@@ -16,28 +17,14 @@ export const LATEST = 'latest';
 export const parseTime = (text: string, now: Millis): string =>
   text.trim().toLowerCase() === LATEST ? LATEST : timestampOf('time', text, now - (now % SECOND));
 
-/** A directory that Belay named ends with a part of its database's uid. */
-const OWN_DIRECTORY = /-[0-9a-f]{8}$/;
-
 export const candidateOf = ({ metadata, spec, status = {} }: ApiObject<'Backup'>): Candidate => ({
   name: metadata.name,
   type: spec.type,
   status,
 });
 
-/** An import makes up a uid for each storage. Here all backups of one database get the same uid, the real one if it is known. */
-export async function listCandidates({ client, namespace }: Context): Promise<readonly Candidate[]> {
-  const all = (await listAll(client, 'backups', namespace)).map(candidateOf);
-  const uids = new Map<string | undefined, string>();
-  for (const { prefix = '', source } of all.map(({ status }) => status))
-    if (source && OWN_DIRECTORY.test(prefix) && !(uids.has(prefix) && source.uid.startsWith('imported/')))
-      uids.set(prefix, source.uid);
-  return all.map((backup) => {
-    const { prefix, source } = backup.status;
-    const uid = uids.get(prefix);
-    return source && uid ? { ...backup, status: { ...backup.status, source: { ...source, uid } } } : backup;
-  });
-}
+export const listCandidates = async ({ client, namespace }: Context): Promise<readonly Candidate[]> =>
+  withCommonUids((await listAll(client, 'backups', namespace)).map(candidateOf));
 
 /** Applies --storage. */
 export async function onStorage(
@@ -95,7 +82,7 @@ export async function workingCopy(
 /** The server's limit for listing a database's directory. */
 const LISTING_LIMIT: Millis = 5 * MINUTE;
 
-/** Waits until a backup of a deleted database has the end of its archive, so that `--time latest` misses no write. */
+/** Waits until a backup of a deleted database has the end of its archive, so that a restore of the latest data misses no write. */
 export async function withLastWrites(
   { client, io, quiet, terminal }: Context,
   namespace: string,
@@ -106,7 +93,7 @@ export async function withLastWrites(
     const { lastWritesPending, state, source, storage, latest } = backup.status ?? {};
     if (!lastWritesPending || state === 'Missing') return backup;
     const cause = `the last writes to ${source?.name} are known after its deletion has finished and BackupStorage ${storage} has been checked`;
-    const fix = `to restore without them, ${latest ? `pass --position ${latest.position} instead of` : 'omit'} --time`;
+    const fix = `to restore without them, pass ${latest ? `--position ${latest.position}` : `--backup ${name}`} and no --time`;
     if (waited >= LISTING_LIMIT) throw new BelayError('Refused', cause, { retry: 'later', fix });
     if (waited === 0 && !quiet) terminal.err(`waiting: ${cause}; ${fix}`);
     await io.sleep(SECOND, new AbortController().signal);

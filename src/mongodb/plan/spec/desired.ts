@@ -19,6 +19,7 @@ import { hasOldDefaults } from '../../../model/kinds/backupDefaults.ts';
 import { namedSource } from '../../../model/kinds/dataSource.ts';
 import { parallelShardsOf } from '../../../model/kinds/parallelShards.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
+import { protectionOf } from '../../../model/kinds/protection.ts';
 import { memberX509Obstacle } from '../../../model/kinds/security.ts';
 import { AFTER_START, FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
 import { timingFrom } from '../../../model/kinds/timing.ts';
@@ -111,6 +112,7 @@ export function desiredFrom(source: DesiredSource): Desired {
         : { keepVolumes: false, ...keepsBackups(metadata.annotations) },
     ...desiredBackup(spec, metadata.name),
     ...(hasOldDefaults(source) && { oldBackupDefaults: true }),
+    protection: protectionOf(spec),
     ...initialSyncOf(spec),
     ...desiredExposure(spec),
     ...(spec.dataAccess?.enabled ? { dataAccess: spec.dataAccess } : {}),

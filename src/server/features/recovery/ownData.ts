@@ -14,8 +14,8 @@ import {
 import { byReach, latestTargetOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { copiesOf } from '../../../mongodb/plan/protection/backup/destinations.ts';
 import { restoreProblems } from '../../../mongodb/plan/protection/restore/checks.ts';
+import { encryptionProblems } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { sourceOf } from '../../../mongodb/plan/protection/restore/source.ts';
-import { supports } from '../../../protocol/features.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { authorizeRecord, inherit } from './inheritance.ts';
 import { signsOfMembers } from './original.ts';
@@ -83,9 +83,15 @@ async function findChosen(deps: Deps, search: Search, name: string): Promise<Rec
 }
 
 /** Until a member has run, the spec can get any version. */
-function refuseUnfitSpec({ desired, state }: Search, { backup: { name, listed } }: RecoverySource): void {
+function refuseUnfitSpec(
+  { desired, state, object }: Search,
+  { storage, backup: { name, listed } }: RecoverySource,
+): void {
   const source = sourceOf({ namespace: desired.namespace, name }, { ...listed, deleting: false });
-  const [problem] = restoreProblems({ source, time: null, namespaces: [] }, desired, state);
+  const [problem] = [
+    ...restoreProblems({ source, time: null, namespaces: [] }, desired, state),
+    ...encryptionProblems(storage, listed.status, object.spec),
+  ];
   if (problem !== undefined) throw permanent('BackupNotRestorable', problem.message);
 }
 
@@ -105,17 +111,10 @@ async function refuseRunningMembers(
   );
 }
 
-/** The simulator's agents read no storage, and write none. */
-function isSimulated({ agents }: Deps): boolean {
-  const hosts = agents.hosts().filter(({ connected }) => connected);
-  return hosts.length > 0 && hosts.every(({ facts }) => !supports(facts, 'backups'));
-}
-
 export const ownDataFinder =
   (deps: Deps): FindOwnData =>
   async (search, storageName, chosen) => {
     const { namespace, name, kubernetes, ownData } = search.desired;
-    if (ownData?.needsChoice && isSimulated(deps)) return null;
     const source = await (chosen === undefined
       ? findLatest(deps, search, storageName)
       : findChosen(deps, search, chosen));

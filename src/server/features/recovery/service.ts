@@ -121,7 +121,13 @@ export async function recover(
     backup,
     mode: request.trial ? 'trial' : 'replace',
   });
-  const dataSource = { backup, ...latestTargetOf(source.backup), pauseExpiry: request.pauseExpiry };
+  const { allowLessProtection } = mapAt(request.document, 'spec', 'dataSource');
+  const dataSource = {
+    backup,
+    ...latestTargetOf(source.backup),
+    pauseExpiry: request.pauseExpiry,
+    allowLessProtection,
+  };
   const spec = { ...mapAt(document, 'spec'), dataSource };
   const create = (object: Loose, dryRun = false): ReturnType<typeof applyDocument> =>
     applyDocument(deps, object, database.namespace, { by, dryRun, absent: 'create' });

@@ -11,12 +11,12 @@ import { DAY, type Millis } from '../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import { isKind, type StoredObject } from '../../../../engine/store.ts';
 import { type DataSource, EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
-import { namedSource, recoversOwnData } from '../../../../model/kinds/dataSource.ts';
+import { namedSource } from '../../../../model/kinds/dataSource.ts';
 import type { Secrets } from '../../../../security/types.ts';
 import type { DesiredUser } from '../../../plan/changes/users/types.ts';
 import { isBackupsOnly, ownerManages, systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import type { Desired, State } from '../../../plan/core/types.ts';
-import { cloneRestoreName, isCloneRestore } from '../../../plan/protection/restore/source.ts';
+import { cloneRestoreName } from '../../../plan/protection/restore/source.ts';
 import { userConnectionString } from '../../core/connection.ts';
 import { newPassword } from '../../core/credentials.ts';
 import { FINGERPRINT_KEY, namedSecret, namedSecretPrefix } from '../../core/names.ts';
@@ -102,9 +102,9 @@ export class UserIndex extends ObjectIndex<'MongoDBUser'> {
     return this.group(pathOf(cluster));
   }
 
-  /** Whether `cluster` is a clone, and its source had a MongoDBUser for the same database user. */
-  inherits(cluster: StoredObject, user: User): boolean {
-    const source = this.#dataSourceOf(cluster);
+  /** Whether `cluster` is a clone or has `recovered` its data, and its source had a MongoDBUser for the same database user. */
+  inherits(cluster: StoredObject, user: User, recovered?: DataSource): boolean {
+    const source = recovered ?? this.#dataSourceOf(cluster);
     const namespace = source?.namespace ?? cluster.metadata.namespace;
     const backup = source && this.#informer.get({ kind: 'Backup', namespace, name: source.backup });
     if (!backup) return false;
@@ -124,23 +124,13 @@ export class UserIndex extends ObjectIndex<'MongoDBUser'> {
     );
   }
 
-  /** In pods, one MongoDB can recover several times. */
-  #lastRecovery({ metadata }: StoredObject): StoredObject<'Restore'> | undefined {
-    return this.#informer
-      .all('Restore')
-      .filter((restore) => isCloneRestore(restore) && pathOf(databaseKeyOf(restore)) === pathOf(metadata))
-      .filter((restore) => restore.metadata.creationTimestamp >= metadata.creationTimestamp)
-      .toSorted((a, b) => a.metadata.creationTimestamp.localeCompare(b.metadata.creationTimestamp))
-      .at(-1);
-  }
-
   /** The clone's Restore outlasts the removal of `spec.dataSource`. */
   #dataSourceOf(cluster: StoredObject): DataSource | undefined {
     const named = isKind(cluster, 'MongoDB') ? namedSource(cluster.spec) : undefined;
     if (named !== undefined) return named;
     const { metadata } = cluster;
     const key = { kind: 'Restore', namespace: metadata.namespace, name: cloneRestoreName(metadata) } as const;
-    const restore = recoversOwnData(cluster.spec) ? this.#lastRecovery(cluster) : this.#informer.get(key);
+    const restore = this.#informer.get(key);
     const { backup, backupNamespace: namespace, pointInTime, oplogPosition } = restore?.spec ?? {};
     return backup === undefined ? undefined : { backup, namespace, pointInTime, oplogPosition };
   }
@@ -298,7 +288,7 @@ export async function userObjects(
   index: UserIndex,
   secrets: UserSecrets,
   cluster: StoredObject,
-  state: Pick<State, 'users' | 'adoption'>,
+  state: Pick<State, 'users' | 'adoption' | 'restore'>,
   fresh: boolean,
 ): Promise<readonly UserObject[]> {
   const objects = [...index.of(cluster.metadata)].sort(byAge);
@@ -314,7 +304,8 @@ export async function userObjects(
       (await foreignSecret(secrets, object));
     if (other === undefined) seen.set(name, object);
     const takesOver =
-      (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) !== undefined || index.inherits(cluster, object);
+      (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) !== undefined ||
+      index.inherits(cluster, object, state.restore?.dataSource);
     const desired: DesiredUser = {
       ...(await secrets.desired(object, fresh)),
       ...(!takesOver && { keepOther: true }),

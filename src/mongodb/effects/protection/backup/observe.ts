@@ -288,6 +288,7 @@ async function observeStorage(
     location: storageLocation(folderOf(storage.spec, prefix)),
     revision: await storages.revision(storage),
     encrypted: storage.spec.encryption !== undefined,
+    ...(storage.spec.requireEncryptedClones === false && { allowsUnencryptedClones: true }),
     ...(usesRclone(folderOf(storage.spec, prefix)) && { snapshotsOnly: true }),
     passwordRevision: await storages.passwordRevision(storage),
     checkedAt:

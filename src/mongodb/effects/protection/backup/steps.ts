@@ -1,4 +1,5 @@
 import { asBelayError } from '../../../../base/error.ts';
+import { definedFields } from '../../../../base/records.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import type { ObjectChange } from '../../../../engine/store.ts';
 import type { SnapshotSource } from '../../../../protocol/snapshot.ts';
@@ -56,10 +57,10 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
 /** What a backup records about its Backup object, so that the object can be created again from the storage. */
 function originOf({ informer }: Work, task: JobTask): Pick<SnapshotSource, 'origin'> {
   if (task.kind !== 'backup') return {};
-  const managedUsers = task.provenance.source?.managedUsers;
+  const { managedUsers, protection } = task.provenance.source ?? {};
   const { expireAfter } = informer.byUid(task.uid, 'Backup')?.spec ?? {};
   return managedUsers
-    ? { origin: { name: task.name, managedUsers, ...(expireAfter && { expireAfter }) } }
+    ? { origin: { name: task.name, managedUsers, ...definedFields({ protection, expireAfter }) } }
     : {};
 }
 

@@ -46,12 +46,12 @@ export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey<'Backup'> 
 /** The spec of the Restore that fills a clone. */
 export const cloneSpec = (
   name: string,
-  { backup, namespace, pointInTime, oplogPosition, pauseExpiry, fallback }: DataSource,
+  { backup, namespace, pointInTime, oplogPosition, pauseExpiry, fallback, allowLessProtection }: DataSource,
 ): Spec => ({
   mongodbResourceRef: { name },
   backup,
   namespaces: [],
-  ...definedFields({ backupNamespace: namespace, pointInTime, fallback }),
+  ...definedFields({ backupNamespace: namespace, pointInTime, fallback, allowLessProtection }),
   ...(oplogPosition && { oplogPosition }),
   ...(pauseExpiry && { pauseExpiry }),
 });

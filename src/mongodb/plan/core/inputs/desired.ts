@@ -6,6 +6,7 @@ import type { AdoptionSpec } from '../../../../model/kinds/adoption.ts';
 import type { KubernetesSpec } from '../../../../model/kinds/kubernetes.ts';
 import type { MigrationSpec } from '../../../../model/kinds/migration.ts';
 import type { DataAccess } from '../../../../model/kinds/mongodbParts.ts';
+import type { Protection } from '../../../../model/kinds/protection.ts';
 import type { Timing } from '../../../../model/kinds/timing.ts';
 import type { ManagedRole } from '../../../../protocol/goalConfig.ts';
 import type { DesiredExposure } from '../../changes/exposure/types.ts';
@@ -102,6 +103,8 @@ export interface Desired extends DesiredExposure {
   readonly suspend: boolean;
   /** No steps run. */
   readonly paused: boolean;
+  /** What its backups record for their copies. */
+  readonly protection?: Protection;
   /** Present if `spec.dataSource` names a Backup. */
   readonly clone?: DataSource;
   /** The storage on which a database without data looks for its own, before any member is created. */

@@ -220,7 +220,15 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
     storage,
     profile: storage !== policyOf(input)?.storage,
     provenance: {
-      source: { uid: desired.uid, name: desired.name, type: desired.type, replicaSets, hosts, managedUsers },
+      source: {
+        uid: desired.uid,
+        name: desired.name,
+        type: desired.type,
+        replicaSets,
+        hosts,
+        managedUsers,
+        ...(desired.protection && { protection: desired.protection }),
+      },
       prefix: state.backupPrefix,
       destination: storageOf(input, storage)?.location ?? '',
     },

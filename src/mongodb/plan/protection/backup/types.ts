@@ -118,6 +118,8 @@ export interface ObservedStorage {
   readonly snapshotsOnly?: boolean;
   /** It names a password for snapshots. */
   readonly encrypted?: boolean;
+  /** Its `requireEncryptedClones` is false. */
+  readonly allowsUnencryptedClones?: true;
   /** Changes with that password; null while its Secret is missing. */
   readonly passwordRevision?: string | null;
   /** When the last check of the current spec began; null before the first. */

@@ -33,7 +33,13 @@ import type { HostFacts } from '../../../../protocol/facts.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { blamesBackup } from '../backup/catalog/failedRestores.ts';
 import { timeOf, timeText } from '../backup/catalog/restorePoints.ts';
-import { type Candidate, cloneShape, selectBackup } from '../backup/catalog/selection.ts';
+import {
+  type Candidate,
+  cloneShape,
+  latestTargetOf,
+  reachOf,
+  selectBackup,
+} from '../backup/catalog/selection.ts';
 import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
 import { needsAllFiles } from './allFiles.ts';
 
@@ -157,6 +163,13 @@ export function planDrill(input: DrillInput): DrillAction {
   return status.stage === 'Restoring' ? awaitRestore(input, scratch) : check(input, scratch);
 }
 
+/** By default the newest backup, even with a known problem, unless another one leads to later writes. */
+const backupToTest: typeof selectBackup = (backups, wanted) => {
+  const newest = selectBackup(backups, wanted);
+  const furthest = selectBackup(backups, { ...wanted, latest: true });
+  return newest.ok && furthest.ok && reachOf(furthest.value) > reachOf(newest.value) ? furthest : newest;
+};
+
 function begin(input: DrillInput): DrillAction {
   const { spec, source, ahead, uid, now } = input;
   if (ahead !== null)
@@ -167,7 +180,7 @@ function begin(input: DrillInput): DrillAction {
     });
   const database = spec.mongodbResourceRef.name;
   const backups = input.backups.filter(({ status }) => status.storage === (spec.storage ?? status.storage));
-  const chosen = selectBackup(backups, { database, uid: source?.uid, backup: spec.backup, retest: true });
+  const chosen = backupToTest(backups, { database, uid: source?.uid, backup: spec.backup, retest: true });
   if (!chosen.ok) {
     const error = spec.storage ? `${chosen.error} on BackupStorage ${spec.storage}` : chosen.error;
     return fail(input, error);
@@ -179,7 +192,10 @@ function begin(input: DrillInput): DrillAction {
     message: 'creating the scratch database',
     backup: name,
     sourceUid: status.source?.uid,
-    pointInTime: spec.backup === undefined ? status.restorableUntil : undefined,
+    ...(spec.backup === undefined && {
+      pointInTime: status.restorableUntil,
+      oplogPosition: latestTargetOf(chosen.value).oplogPosition,
+    }),
     ...(status.snapshot && { allFiles: needsAllFiles(chosen.value, input.earlier) }),
     scratch: inPods(source) ? scratchNameInPods(database) : `drill-${uid.replaceAll('-', '').slice(-12)}`,
     startedAt: timeText(now),
@@ -221,7 +237,10 @@ function create(input: DrillInput, name: string): DrillAction {
   });
 }
 
-/** Has no `backup`, so it writes no backups or oplog and prunes none. */
+/**
+ * Has no `backup`, so it writes no backups or oplog and prunes none. Its clients need a certificate from its own new CA,
+ * which no application has.
+ */
 function scratchSpec(
   { spec, status, source, backups }: DrillInput,
   backup: Candidate,
@@ -232,6 +251,7 @@ function scratchSpec(
   const patch = source?.status.patch;
   const version = patchedVersion(source?.spec.version ?? '', patch?.previous ?? patch?.version);
   const resources = { memory: spec.memory };
+  const { pointInTime, oplogPosition } = status;
   const shardStorage =
     source?.spec.type === 'ShardedCluster' ? { storage: largestShardStorage(source.spec) } : {};
   return specForBackup(held, 1, source?.spec, {
@@ -239,9 +259,10 @@ function scratchSpec(
     ...(source && { platform: source.spec.platform, storage: source.spec.storage }),
     ...(sharded ? { shard: { resources, ...shardStorage } } : { resources }),
     ...(hosts && { placement: { hosts } }),
+    security: { authentication: { requireClientTLSAuthentication: true } },
     dataSource: {
       backup: backup.name,
-      ...(status.pointInTime && { pointInTime: status.pointInTime }),
+      ...(oplogPosition ? { oplogPosition } : pointInTime && { pointInTime }),
       // Another storage must not pass the test for this one.
       ...(backups.some((other) => other.status.storage !== backup.status.storage) && { fallback: false }),
     },

@@ -1,13 +1,17 @@
 import { expect, test } from 'vitest';
+import { admitted } from '../../../../../test/support/effects/rig.ts';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { desired, host, observed } from '../../../../../test/support/plan/fixtures.ts';
 import type { Outcome } from '../../../../base/result.ts';
 import { HOUR } from '../../../../base/units.ts';
+import type { MongoDBSpec } from '../../../../model/index.ts';
+import { AFTER_START, FIND_EARLIER_DATA_ANNOTATION } from '../../../../model/kinds/storageSource.ts';
 import { awaitsCutover } from '../../core/activity/migration.ts';
 import type { StepResult } from '../../core/decisions.ts';
 import { initialState } from '../../core/state.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
+import { desiredFrom } from '../../spec/desired.ts';
 import { applyOutcome, startStep } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
 import { searchSteps } from '../backup/catalog/missingData.ts';
@@ -136,4 +140,39 @@ test('after an empty start, each new place is searched, and later the same place
   db.desired = { ...db.desired, ...OWN };
   db.now += HOUR;
   expect([searches(), searches()]).toEqual([1, 0]);
+});
+
+const BACKUP = { backup: { storage: 'main', recoveryWindow: '14d' } };
+const desiredOf = (spec: object, annotations = {}): Desired =>
+  desiredFrom({
+    metadata: { ...desired(), deletionTimestamp: null, annotations },
+    spec: admitted('MongoDB', 'orders', { type: 'ReplicaSet', members: 3, ...spec }) as MongoDBSpec,
+  });
+
+test('a backup section is enough for the search, unless the data has another source', () => {
+  const searches = (spec: object, annotations = {}) =>
+    initialState(desiredOf(spec, annotations)).searchesOwnData === true;
+  expect(searches(BACKUP)).toBe(true);
+  expect(searches({})).toBe(false);
+  expect(searches({ backup: { ...BACKUP.backup, enabled: false } })).toBe(false);
+  expect(searches({ ...BACKUP, dataSource: { backup: 'nightly' } })).toBe(false);
+  expect(searches(BACKUP, { [FIND_EARLIER_DATA_ANNOTATION]: AFTER_START })).toBe(false);
+});
+
+test('AcceptDataLoss waits for the search, and an unread storage is still searched after the start', () => {
+  const want = desired({ ownData: { storage: 'main', needsChoice: true } });
+  const spec = { type: 'AcceptDataLoss', mongodbResourceRef: { name: 'orders' } } as const;
+  const asked = {
+    ...world,
+    requests: [{ uid: 'u', name: 'accept', createdAt: 0, cancelRequested: false, spec }],
+  };
+  const accepted = (state: State): State => advance(state, want, asked, 0);
+  expect(accepted(initialState(want)).searchesOwnData).toBe(true);
+
+  const afterChoice = accepted(searched({ kind: 'done', result: { obstacle: 'nightly' } }, want));
+  expect(afterChoice.backupPrefix).toMatch(/-continued$/);
+  const afterFailure = accepted(searched(FAILED, want));
+  expect([afterChoice.earlierData, afterFailure.earlierData]).toEqual([undefined, {}]);
+  for (const state of [afterChoice, afterFailure])
+    expect(planOf(state, want).act?.steps).toMatchObject([{ kind: 'ensureCredentials' }]);
 });

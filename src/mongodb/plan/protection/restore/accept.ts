@@ -17,7 +17,9 @@ export function acceptRestore(
   input: PlannerInput,
   request: RestoreRequest,
 ): Result<AcceptedRestore, readonly RestoreProblem[]> {
-  if (awaitsCutover(input.state)) return err([{ field: 'backup', message: BEFORE_CUTOVER }]);
+  // Earlier data takes the place of a migration that has not begun.
+  if (awaitsCutover(input.state) && !input.state.searchesOwnData)
+    return err([{ field: 'backup', message: BEFORE_CUTOVER }]);
   if (staysWithOwner(input)) return err([{ field: 'backup', message: notInPlace(input) }]);
   const adopting = adoptionObstacle(input.state, input.desired) ?? methodRestoreObstacle(input);
   if (adopting !== null) return err([{ field: 'backup', message: adopting }]);

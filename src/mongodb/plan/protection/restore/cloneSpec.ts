@@ -2,6 +2,7 @@ import { equalValues } from '../../../../base/equal.ts';
 import type { Backup, BackupStorage } from '../../../../model/index.ts';
 import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
 import { DELETED_SOURCE_ANNOTATION } from '../../../../model/kinds/deletion.ts';
+import { type Protection, protectionOf } from '../../../../model/kinds/protection.ts';
 import { isHarmlessOption } from '../../../../model/mongodb/harmlessOptions.ts';
 import { isInherited } from '../../../../model/mongodb/inheritedOptions.ts';
 import { RUNTIME_PARAMETERS } from '../../../../model/mongodb/runtimeSettings.ts';
@@ -99,13 +100,28 @@ function withTags(clone: Loose, { settings }: Source['status']): Loose {
     : clone;
 }
 
-/** Some of the source's users may have only SCRAM-SHA-1 credentials. */
-function withMechanisms(clone: Loose, { settings }: Source['status'], sourceSpec: unknown): Loose {
-  const mechanisms =
-    settings?.authenticationMechanisms ?? listAt(sourceSpec, 'security', 'authentication', 'modes');
-  return mechanisms.includes('SCRAM-SHA-1')
-    ? { ...clone, security: { authentication: { modes: ['SCRAM-SHA-256', 'SCRAM-SHA-1'] } } }
-    : clone;
+/** That of the source's spec, or if the source is gone, the one that the backup has recorded. */
+export const sourceProtection = (
+  { source }: Source['status'],
+  sourceSpec: unknown,
+): Protection | undefined => (sourceSpec === undefined ? source?.protection : protectionOf(sourceSpec));
+
+/** The defaults are the rest of the source's protection: a clone requires TLS, and has no public routes. */
+function withAuthentication(clone: Loose, status: Source['status'], sourceSpec: unknown): Loose {
+  const { modes: given, internalCluster } = mapAt(sourceSpec, 'security', 'authentication');
+  // Some of the source's users may have only SCRAM-SHA-1 credentials.
+  const mechanisms = status.settings?.authenticationMechanisms ?? listAt(given);
+  const others = [
+    ...mechanisms.filter((mode) => mode === 'SCRAM-SHA-1'),
+    ...listAt(given).filter((mode) => mode === 'X509'),
+  ];
+  const authentication = {
+    ...(others.length > 0 && { modes: ['SCRAM-SHA-256', ...others] }),
+    ...(sourceProtection(status, sourceSpec)?.clientCertificates && { requireClientTLSAuthentication: true }),
+    ...(internalCluster === 'X509' && { internalCluster }),
+    ...mapAt(clone, 'security', 'authentication'),
+  };
+  return Object.keys(authentication).length === 0 ? clone : { ...clone, security: { authentication } };
 }
 
 /** The spec of a new database that can hold the backup. `sourceSpec` is absent if its database is gone. */
@@ -126,7 +142,7 @@ export function specForBackup(
     withRecordedOptions(readable, backup.status, sourceSpec),
     sourceSpec,
   );
-  return withMechanisms(withTags(configured, backup.status), backup.status, sourceSpec);
+  return withAuthentication(withTags(configured, backup.status), backup.status, sourceSpec);
 }
 
 /** The labels and the spec that the deletion of a database has left on its Backups. */
@@ -158,11 +174,11 @@ export function specOfLost(lost: Loose, backup: Source): Loose {
 }
 
 export function encryptionProblems(
-  { spec }: Pick<BackupStorage, 'spec'>,
+  storage: Pick<BackupStorage, 'spec'> | null,
   backup: Source['status'],
   clone: unknown,
 ): readonly RestoreProblem[] {
-  const lost = spec.requireEncryptedClones ? lostEncryption(backup, clone) : null;
-  const fix = `BackupStorage ${backup.storage} has requireEncryptedClones, so set security.enableEncryption and a key in additionalMongodConfig`;
+  const lost = storage?.spec.requireEncryptedClones === false ? null : lostEncryption(backup, clone);
+  const fix = `set security.enableEncryption and a key in additionalMongodConfig, or set requireEncryptedClones of BackupStorage ${backup.storage} to false`;
   return lost === null ? [] : [{ field: 'backup', message: `${lost}; ${fix}` }];
 }

@@ -86,6 +86,19 @@ function beginSearch({ state, desired, observed, now }: PlannerInput): State {
   });
 }
 
+/** A user has chosen an empty start, and the control plane has no record of the earlier database. */
+const startsWithoutEarlierData = (state: State): boolean =>
+  state.phase === 'creating' &&
+  state.credentialsReady &&
+  state.clients === undefined &&
+  parseDirectory(state.backupPrefix).kind === 'continued';
+
+function searchAfterEmptyStart({ state, desired, now }: PlannerInput): State {
+  if (desired.ownData === undefined || !startsWithoutEarlierData(state)) return state;
+  const search = { storage: desired.ownData.storage, parent: desired.namespace };
+  return withClients(state, { search, replaced: { at: now, addresses: [] } });
+}
+
 const abandonSearch = ({ state, now }: PlannerInput): State =>
   keepsFailing(state, 'findEarlierTerm', 'cluster') ? withSearchResult(state, 0, now) : state;
 
@@ -118,10 +131,16 @@ function endRaises(input: PlannerInput): State {
 
 export function trackTerms(input: PlannerInput): State {
   const { state, observed } = input;
-  const isIdle = state.clients === undefined && state.earlierData === undefined;
+  const isIdle = (state.clients ?? state.earlierData) === undefined && !startsWithoutEarlierData(state);
   if (isIdle && observed.restores === undefined && runningWork(state, 'ForceReconfig') === undefined)
     return state;
-  return applyUpdates(input, [beginSearch, abandonSearch, followForcedReconfig, endRaises]);
+  return applyUpdates(input, [
+    beginSearch,
+    searchAfterEmptyStart,
+    abandonSearch,
+    followForcedReconfig,
+    endRaises,
+  ]);
 }
 
 function termSteps(input: PlannerInput): readonly TermStep[] {

@@ -60,7 +60,14 @@ async function writeContinuation(
     scheduleOn(RESTORE_SCHEDULE, storage === desired.backup?.storage ? undefined : storage),
     now,
   );
-  const source = { uid: desired.uid, origin: { name, managedUsers: managedUsersOf(state) } };
+  const source = {
+    uid: desired.uid,
+    origin: {
+      name,
+      managedUsers: managedUsersOf(state),
+      ...(desired.protection && { protection: desired.protection }),
+    },
+  };
   const metadata = continuationMetadata({
     origin,
     listed: await usableBackups(work, storage, origin),

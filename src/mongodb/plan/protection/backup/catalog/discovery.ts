@@ -35,7 +35,11 @@ export function discoveredBackups(
     const stamp = formatMoment(backup.startedAt).replace(/[-:Z]/g, '').replace('T', '-');
     const status: Partial<BackupStatus> = {
       ...succeededStatus(backup),
-      source: { ...source, ...(origin && { managedUsers: origin.managedUsers }) },
+      source: {
+        ...source,
+        ...(origin && { managedUsers: origin.managedUsers }),
+        ...(origin?.protection && { protection: origin.protection }),
+      },
       ...(origin && { originalName: origin.name }),
       storage,
       prefix,

@@ -53,7 +53,10 @@ function versionProblem(source: RestoreSource, desired: Desired, state: State): 
 
 function replayProblem({ physical, settings }: RestoreSource): string | null {
   const problem = physical ? physicalReplayProblem(settings) : null;
-  return problem && `${problem}; omit pointInTime, or choose a snapshot or a logical backup`;
+  return (
+    problem &&
+    `${problem}; name the backup without a time (--backup alone), or choose a snapshot or a logical backup`
+  );
 }
 
 const SYSTEM_DATABASES: ReadonlySet<string> = new Set(['admin', 'config', 'local']);
@@ -66,7 +69,7 @@ function selectionProblem(
   if (source.physical) return 'a physical backup can only be restored in full; omit namespaces';
   // PBM does not replay the chunk metadata of selected collections.
   if (time !== null && desired.sharded !== null)
-    return 'cannot be combined with pointInTime on a sharded cluster; clone the database to that time and copy the collections';
+    return 'cannot be combined with pointInTime on a sharded cluster; name the backup without a time (--backup alone), or clone the database to that time and copy the collections';
   return namespaces.map((name) => namespaceProblem(name, namespaces)).find((text) => text !== null) ?? null;
 }
 

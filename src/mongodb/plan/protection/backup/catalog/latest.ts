@@ -1,0 +1,41 @@
+/** The newest data of a database, which a restore or a clone gets if it names neither a backup nor a time. */
+
+import type { Candidate } from './selection.ts';
+import { latestHistories } from './storageSource.ts';
+
+/** A directory that Belay named ends with a part of its database's uid. */
+const OWN_DIRECTORY = /-[0-9a-f]{8}$/;
+
+/** An import makes up a uid for each storage. Here all backups of one database get the same uid, the real one if it is known. */
+export function withCommonUids(all: readonly Candidate[]): readonly Candidate[] {
+  const uids = new Map<string | undefined, string>();
+  for (const { prefix = '', source } of all.map(({ status }) => status))
+    if (source && OWN_DIRECTORY.test(prefix) && !(uids.has(prefix) && source.uid.startsWith('imported/')))
+      uids.set(prefix, source.uid);
+  return all.map((backup) => {
+    const { prefix, source } = backup.status;
+    const uid = uids.get(prefix);
+    return source && uid ? { ...backup, status: { ...backup.status, source: { ...source, uid } } } : backup;
+  });
+}
+
+/** Leaves out the backups of earlier databases with this name, if a user has replaced their data. `uid` is that of the current one. */
+export function withoutReplaced(
+  all: readonly Candidate[],
+  {
+    namespace,
+    name,
+    uid,
+  }: { readonly namespace: string; readonly name: string; readonly uid?: string | undefined },
+): readonly Candidate[] {
+  const named = all.filter(({ status }) => status.state === 'Succeeded' && status.source?.name === name);
+  const current = latestHistories(named, namespace).flatMap(({ backups }) => backups);
+  const uids = new Set([uid, ...current.map(({ status }) => status.source?.uid)]);
+  return all.filter(({ status }) => status.source?.name !== name || uids.has(status.source.uid));
+}
+
+/** Why the backup that reaches furthest is no default: its database has continued with other data. Null if it is one. */
+export const replacedDataProblem = ({ name, status }: Candidate): string | null =>
+  status.rangeEndCode === 'Restored' || status.rangeEndCode === 'OtherData'
+    ? `the current data of ${status.source?.name} has no backup yet, and the oplog of backup ${name} ends because ${status.rangeEndReason}`
+    : null;
