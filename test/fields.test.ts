@@ -46,6 +46,7 @@ import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { scheduledDrill } from '../src/server/features/drills/schedule.ts';
 import { admit } from '../src/server/objects/admission.ts';
+import { protectionProblems } from '../src/server/objects/copyProtection.ts';
 import { recordsSecrets } from '../src/server/objects/storageApproval.ts';
 import { backupEffect } from './support/plan/backups.ts';
 import { drillEffect, ENCRYPTED_BACKUP } from './support/plan/drills.ts';
@@ -354,6 +355,17 @@ const task = (scope: Loose): Loose => ({ groups: [{ actions: [{ scope }] }] });
 const SHARDS_ONLY = ['maintenance.maxParallelShards'];
 const REPLICA_SET = database({ type: 'ReplicaSet', members: 3 }, SHARDS_ONLY);
 
+/** A store whose every object is the backup of a database that required client certificates. */
+const WITH_CLIENT_CERTIFICATES = {
+  store: {
+    get: async () => ({
+      metadata: {},
+      spec: {},
+      status: { source: { uid: 'lost', replicaSets: [], protection: { clientCertificates: true } } },
+    }),
+  },
+};
+
 const SUBJECTS: readonly Subject[] = [
   database({ type: 'Standalone' }, SHARDS_ONLY),
   {
@@ -403,6 +415,7 @@ const SUBJECTS: readonly Subject[] = [
       credentialsSecretRef: { name: 'keys' },
       serverSideEncryption: { algorithm: 'aws:kms' },
       encryption: { passwordSecretKeyRef: { name: 'password' }, recordSecrets: true },
+      requireEncryptedClones: true,
     },
     variants: [
       { type: 'Filesystem', path: '/mnt/backups' },
@@ -446,7 +459,13 @@ const SUBJECTS: readonly Subject[] = [
     title: 'Restore',
     kind: 'Restore',
     spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
-    effect: (restore: StoredObject<'Restore'>) => [
+    effect: async (restore: StoredObject<'Restore'>) => [
+      await protectionProblems(
+        WITH_CLIENT_CERTIFICATES as never,
+        restore.metadata,
+        {} as never,
+        restore.spec,
+      ),
       databaseKeyOf(restore),
       observeRestores(TWO_STORAGES as never, restore, {} as State, [restore]),
     ],

@@ -97,8 +97,10 @@ test('the clone of a deleted database has its last writes, and needs its client 
   await run('delete mongodb copy --yes');
 
   const weaker = { ...SPEC, backup: undefined, dataSource: { database: 'shop' } };
-  await expect(new Database(stack, 'open', weaker).apply({})).rejects.toThrow('allowLessProtection');
   const open = new Database(stack, 'open', weaker);
+  await expect(open.apply({})).rejects.toMatchObject({
+    problems: [{ path: 'spec.dataSource.allowLessProtection' }],
+  });
   await open.change({ dataSource: { database: 'shop', allowLessProtection: true } });
   expect(await contents(open)).toEqual({ 'shop.orders': [7] });
 });
