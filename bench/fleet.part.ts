@@ -76,7 +76,8 @@ export const userDocument = (
 
 /** The state of a running cluster: placed, initiated and with all its users. */
 export function recordOf(size: FleetSize, cluster: number, want: Desired): State {
-  const state = running(want);
+  // The database has run for a while, so it no longer searches for earlier data.
+  const { searchesOwnData: _, earlierData: __, ...state } = running(want);
   const members = state.members.map((member, i) => {
     const host = hostOf(size, cluster, i);
     const port = 27_017 + Math.floor((cluster * MEMBERS + i) / size.hosts);

@@ -80,6 +80,13 @@ test.each([
   });
 });
 
+test('just after a restore, the command line waits for the continuation', async () => {
+  await changeBackup({ continuous: true, rangeEndCode: 'Restored' });
+  const sleep = () => changeBackup({ rangeEndCode: undefined });
+  const ran = await cli.belay('restore clone orders typed --no-wait'.split(' '), { sleep });
+  expect(ran).toMatchObject({ code: 0, err: expect.stringContaining('waiting until the current data') });
+});
+
 test("the default waits for a deleted database's last writes", async () => {
   await changeBackup({ lastWritesPending: true });
   expect((await clone('early', { database: 'orders' })).text).toContain('the last writes to orders');

@@ -4,7 +4,7 @@ import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, refused, usage } from '../../../base/error.ts';
 import { parsePosition, pointOf } from '../../../base/oplogPosition.ts';
-import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
+import { formatCount, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { unsavedWritesText } from '../../../model/kinds/deletion.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
@@ -108,7 +108,20 @@ function usersOf(options: Options): string | undefined {
   return flag(options, 'users') ? 'Include' : undefined;
 }
 
+/** After a restore, a recovery window has the new data within seconds. */
+const CONTINUATION_WAIT: Millis = MINUTE;
+
 async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
+  for (let waited = 0; ; waited += SECOND) {
+    const backup = await findBackup(context, database, options);
+    const isEarly = lacksTarget(options) && backup.status.continuous && replacedDataProblem(backup) !== null;
+    if (!isEarly || waited >= CONTINUATION_WAIT) return backup;
+    if (waited === 0) inform(context, `waiting until the current data of ${database} is restorable`);
+    await context.io.sleep(SECOND, new AbortController().signal);
+  }
+}
+
+async function findBackup(context: Context, database: string, options: Options): Promise<Candidate> {
   const latest = wantsLatest(options);
   const oplogPosition = text(options, 'position');
   const point = latest ? undefined : pointOf({ pointInTime: text(options, 'time'), oplogPosition });
@@ -172,7 +185,7 @@ export async function drill(context: Context, options: Options, database: string
   const { backup, storage, collection, filter, minCount, host: hosts, memory, timeLimit } = options;
   if (collection === undefined && (filter ?? minCount) !== undefined)
     throw usage('--filter and --min-count need --collection', 'add --collection DB.COLLECTION');
-  await chooseBackup(context, database, options);
+  await findBackup(context, database, options);
   const { cron: _, ...defaults } = (await findDatabase(context, database))?.spec.backup?.drill ?? {};
   const query = collection === undefined ? undefined : { collection, filter, minCount };
   const given = Object.entries({ backup, storage, query, hosts, memory, timeLimit }).filter(

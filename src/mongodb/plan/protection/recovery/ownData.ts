@@ -100,9 +100,12 @@ function searchBlock(input: PlannerInput, storage: string): Decision | null {
   );
 }
 
-/** The first check finds the hosts that have a directory mounted. In pods, it may need the members. */
-const awaitsCheck = (input: PlannerInput, storage: string): boolean =>
-  !input.observed.capabilities.externalRuntimes && storageOf(input, storage)?.checkedAt === null;
+/** The first check of a directory finds the hosts that have it mounted. In pods, it may need the members. */
+function awaitsCheck(input: PlannerInput, name: string): boolean {
+  const storage = storageOf(input, name);
+  const isDirectory = storage?.location.startsWith('/') === true;
+  return isDirectory && storage.checkedAt === null && !input.observed.capabilities.externalRuntimes;
+}
 
 export const planOwnData: Planner = (input) => {
   const { state, desired, observed, now } = input;
