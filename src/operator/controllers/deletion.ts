@@ -3,10 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { kubectl } from '../../model/remedies/kubectl.ts';
-import { mapAt } from '../../model/schema/paths.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { type Goal, hostnamesOf, otherDeployment, withoutDeployment } from '../plan/automationConfig.ts';
-import { unarchivedWrites } from '../plan/backups.ts';
+import { hasRecoveryWindow, unarchivedWrites } from '../plan/backups.ts';
 import { merge } from '../plan/merge.ts';
 import { idOf, isDeleting, isProtected } from '../plan/objects.ts';
 import { Halt, pending } from '../plan/status.ts';
@@ -29,7 +28,7 @@ export async function finalizeMongoDB(scope: Scope): Promise<void> {
   const annotation = resource.metadata.annotations?.[DELETE_VOLUMES_ANNOTATION];
   // The copy of an aborted adoption is outdated, and would keep the next one from starting.
   const wasAborted = await giveBack(scope);
-  const archives = !wasAborted && mapAt(resource.spec, 'backup')['recoveryWindow'] !== undefined;
+  const archives = !wasAborted && hasRecoveryWindow(resource);
   const isUnwanted = wasAborted || annotation === 'true' || annotation === 'force';
   const isEphemeral = resource.spec?.['persistent'] === false && claims.length === 0;
 

@@ -5,7 +5,7 @@ import { type Loose, valueAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { hostnamesOf } from '../plan/automationConfig.ts';
-import { storageNames } from '../plan/backups.ts';
+import { storageNames, writtenBackup } from '../plan/backups.ts';
 import {
   type Certificates,
   certificateProblem,
@@ -116,7 +116,7 @@ export async function resolveBackup(
   if (model.backup === undefined) return undefined;
   try {
     for (const name of storageNames(resource)) await publishStorage(scope, project, name);
-    return model.backup;
+    return writtenBackup(database);
   } catch (error) {
     const previous = config.belay?.spec?.backup;
     if (hostnamesOf(config).length === 0 && searchesStorage(database))

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { object } from '../../../test/support/operator.ts';
-import { finishedStatus, unarchivedWrites } from './backups.ts';
+import { database, object } from '../../../test/support/operator.ts';
+import { finishedStatus, hasRecoveryWindow, unarchivedWrites, writtenBackup } from './backups.ts';
 
 const finished = { state: 'Succeeded', message: 'restored; it can be undone until tomorrow; 1 user returns' };
 
@@ -34,4 +34,21 @@ test.each<[string, object | undefined, string, boolean]>([
     status: { runningGeneration: 1, health: { state, problems: [] } },
   });
   expect(unarchivedWrites(deleted, belay && ({ belay } as never)) !== undefined).toBe(isUnarchived);
+});
+
+test('a storage alone gives a window, which the control plane adds itself', () => {
+  const short = database({ backup: { mode: 'enabled', storage: 's3' } });
+  expect(short.model.backup?.recoveryWindow).toBe('14d');
+  expect(writtenBackup(short)).toEqual({ enabled: true, storage: 's3' });
+});
+
+test.each([
+  [{ storage: 's3' }, undefined, true],
+  [{ storage: 's3' }, { archive: {} }, true],
+  [{ storage: 's3' }, { restorable: [] }, false],
+  [{ storage: 's3', schedules: [] }, undefined, false],
+  [{ mode: 'enabled' }, undefined, false],
+])('the deletion of %j with the status %j waits for the archive: %s', (backup, reported, waits) => {
+  const resource = object('MongoDB', 'orders', { spec: { backup }, status: { backup: reported } });
+  expect(hasRecoveryWindow(resource)).toBe(waits);
 });

@@ -1,10 +1,14 @@
 /** References to backup storages, and the outcome that the control plane reports for a backup object. */
 
+import { recordFrom } from '../../base/records.ts';
+import { BACKUP_EXTENSIONS } from '../../model/convert/mongodbComSchema.ts';
 import { withoutUndo } from '../../model/display/undo.ts';
+import { getsDefaultWindow } from '../../model/kinds/backupDefaults.ts';
 import { storageReferences } from '../../model/kinds/recoveryWindow.ts';
 import { translateReleased } from '../../model/released/texts.ts';
-import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
+import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import type { Goal } from './automationConfig.ts';
+import type { Database } from './database.ts';
 import { healthIn } from './health.ts';
 import type { KubeObject } from './objects.ts';
 import { reportedIn } from './reported.ts';
@@ -15,6 +19,21 @@ import { failed, type Outcome, pending, ready } from './status.ts';
 export function storageNames({ kind, spec }: KubeObject): readonly string[] {
   if (kind === 'MongoDB') return [...new Set(storageReferences(spec).map(({ name }) => name))];
   return [textAt(spec, 'storage') ?? []].flat();
+}
+
+/** The section to publish. It has no defaults, because only the control plane knows whether those of 0.7.0 still apply to it. */
+export function writtenBackup({ resource, model }: Pick<Database, 'resource' | 'model'>): Loose {
+  const written = mapAt(resource.spec, 'backup');
+  const fields = BACKUP_EXTENSIONS.filter((field) => field in written);
+  return { ...recordFrom(fields, (field) => written[field]), enabled: model.backup?.enabled };
+}
+
+/** A section of 0.7.0 has no default window. Its status then reports backups without an archive. */
+export function hasRecoveryWindow({ spec, status }: KubeObject): boolean {
+  const backup = mapAt(spec, 'backup');
+  if (backup['recoveryWindow'] !== undefined) return true;
+  const lacksArchive = isMap(status?.['backup']) && !isMap(mapAt(status, 'backup')['archive']);
+  return backup['storage'] !== undefined && getsDefaultWindow(backup) && !lacksArchive;
 }
 
 export function jobOutcome(status: ResourceStatus): Outcome {

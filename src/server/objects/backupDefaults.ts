@@ -14,8 +14,8 @@ import type { Findings } from '../../model/kinds/registry.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 
 /**
- * A Backup without a type keeps the one that it has. A project sends its whole config with every change, also with those that an
- * upgrade of the operator makes, so its unchanged `spec.backup` keeps the meaning that 0.7.0 gave it.
+ * A Backup without a type keeps the one that it has. A project sends its whole config with every change, also after an
+ * upgrade of the operator, so its unchanged `spec.backup` keeps the meaning that 0.7.0 gave it.
  */
 export function withStoredBackupChoices(
   document: unknown,

@@ -27,7 +27,7 @@ export function oldDefaultProblems(input: PlannerInput): readonly ProblemDraft[]
         'BackupsOffByOldDefault',
         `nothing backs up ${name}: its spec.backup is from before 0.8.0, and has no recovery window`,
         ...correction,
-        confirm(input, policy, [], 'to take backups only on demand, say so'),
+        confirm(input, [], 'to take backups only on demand, say so'),
       ),
     ];
   const dumps = schedules.filter(({ type }) => type === 'logical');
@@ -38,8 +38,8 @@ export function oldDefaultProblems(input: PlannerInput): readonly ProblemDraft[]
   if (exposed.length === 0) return [];
   const confirmation =
     dumps.length > 0
-      ? confirm(input, policy, schedules, 'to keep the unencrypted backups, say so')
-      : confirm(input, policy, [...schedules, nightlyDump(schedules)], 'to keep PBM, schedule its backups');
+      ? confirm(input, schedules, 'to keep the unencrypted backups, say so')
+      : confirm(input, [...schedules, nightlyDump(schedules)], 'to keep PBM, schedule its backups');
   return [
     problem(
       'UnencryptedByOldDefault',
@@ -80,16 +80,9 @@ function switchToSnapshots(input: PlannerInput, policy: DesiredBackup, own: Sche
   return [patchSpec(description.filter(Boolean).join(''), 'spec.backup', { spec })];
 }
 
-/** A Kubernetes resource has no annotation to remove. It must change in any case, so the patch also spells out a default. */
-function confirm(
-  { desired }: PlannerInput,
-  { compression }: DesiredBackup,
-  schedules: Schedules,
-  description: string,
-): Remedy {
-  const patch =
-    desired.kubernetes === undefined
-      ? { metadata: { annotations: { [OLD_DEFAULTS_ANNOTATION]: null } }, spec: { backup: { schedules } } }
-      : { spec: { backup: { schedules, compression } } };
+/** A Kubernetes resource has no annotation to remove, so the written schedules are its statement. */
+function confirm({ desired }: PlannerInput, schedules: Schedules, description: string): Remedy {
+  const metadata = { annotations: { [OLD_DEFAULTS_ANNOTATION]: null } };
+  const patch = { ...(desired.kubernetes === undefined && { metadata }), spec: { backup: { schedules } } };
   return patchSpec(description, 'spec.backup.schedules', patch);
 }
