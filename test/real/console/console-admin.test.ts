@@ -333,7 +333,7 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
   const second = page.getByRole('group', { name: 'Schedule 2' });
   await second.getByLabel('Method').selectOption('logical');
   await second.getByLabel('Runs').fill('0 25 * * *');
-  await sees('invalid hour', second);
+  await sees('Invalid value for hour', second);
   await second.getByLabel('Runs').fill('30 1 * * 6');
   await second.getByLabel('Keep').fill('5');
   await sees('30 1 * * 6', page.getByRole('region', { name: 'Plan' }));
