@@ -9,14 +9,11 @@ import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import { oplogPositionField } from '../../model/kinds/mongodbParts.ts';
 import { timestampText } from '../../model/schema/fields.ts';
 import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
-import {
-  replacedDataProblem,
-  withCommonUids,
-  withoutReplaced,
-} from '../../mongodb/plan/protection/backup/catalog/latest.ts';
+import { withCommonUids, withoutReplaced } from '../../mongodb/plan/protection/backup/catalog/latest.ts';
 import {
   latestProblem,
   latestTargetOf,
+  replacedDataProblem,
   selectorFor,
 } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { ApiDeps } from '../deps.ts';

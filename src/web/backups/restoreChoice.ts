@@ -7,13 +7,14 @@ import { formatMoment, type Millis, SECOND } from '../../base/units.ts';
 import { describeRow } from '../../model/display/destructiveWrites.ts';
 import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
 import { type Loose, mapAt } from '../../model/schema/paths.ts';
-import { replacedDataProblem, withoutReplaced } from '../../mongodb/plan/protection/backup/catalog/latest.ts';
+import { withoutReplaced } from '../../mongodb/plan/protection/backup/catalog/latest.ts';
 import {
   type Candidate,
   latestProblem,
   latestTargetOf,
   type RestoreTarget,
   reachOf,
+  replacedDataProblem,
   selectBackup,
 } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';

@@ -8,10 +8,7 @@ import { formatCount, formatMoment, MINUTE, type Millis, SECOND } from '../../..
 import { unsavedWritesText } from '../../../model/kinds/deletion.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
-import {
-  replacedDataProblem,
-  withoutReplaced,
-} from '../../../mongodb/plan/protection/backup/catalog/latest.ts';
+import { withoutReplaced } from '../../../mongodb/plan/protection/backup/catalog/latest.ts';
 import {
   type Candidate,
   continuedBy,
@@ -19,6 +16,7 @@ import {
   latestTargetOf,
   type RestoreTarget,
   reachOf,
+  replacedDataProblem,
   selectBackup,
   selectorFor,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';

@@ -33,9 +33,3 @@ export function withoutReplaced(
   const uids = new Set([uid, ...current.map(({ status }) => status.source?.uid)]);
   return all.filter(({ status }) => status.source?.name !== name || uids.has(status.source.uid));
 }
-
-/** Why the backup that reaches furthest is no default: its database has continued with other data. Null if it is one. */
-export const replacedDataProblem = ({ name, status }: Candidate): string | null =>
-  status.rangeEndCode === 'Restored' || status.rangeEndCode === 'OtherData'
-    ? `the current data of ${status.source?.name} has no backup yet, and the oplog of backup ${name} ends because ${status.rangeEndReason}`
-    : null;

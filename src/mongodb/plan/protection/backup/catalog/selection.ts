@@ -73,6 +73,12 @@ export function latestProblem({ name, status }: Candidate): string | null {
     : `the oplog of backup ${name} continues after ${formatMoment(period.from)}, but ${WRONG_CLOCK}; restore to that time, take a new backup, or wait until ${formatMoment(period.to)}`;
 }
 
+/** Why the backup that reaches furthest is no default: its database has continued with other data. Null if it is one. */
+export const replacedDataProblem = ({ name, status }: Candidate): string | null =>
+  status.rangeEndCode === 'Restored' || status.rangeEndCode === 'OtherData'
+    ? `the current data of ${status.source?.name} has no backup yet, and the oplog of backup ${name} ends because ${status.rangeEndReason}`
+    : null;
+
 /** The time of day of the last data that a backup restores. */
 export const reachOf = (backup: Candidate): Millis =>
   Math.max(

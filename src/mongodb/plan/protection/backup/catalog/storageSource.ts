@@ -11,6 +11,7 @@ import {
   latestTargetOf,
   type RestoreTarget,
   reachOf,
+  replacedDataProblem,
   selectBackup,
   selectSnapshot,
 } from './selection.ts';
@@ -118,7 +119,7 @@ export function selectInStorage<T extends Candidate>(
   const select = oplogPosition === undefined ? selectBackup : selectSnapshot;
   const chosen = select(candidates, { database: first.status.source?.name ?? database, ...point, latest });
   if (!chosen.ok) return chosen;
-  const problem = latest ? latestProblem(chosen.value) : null;
+  const problem = latest ? (replacedDataProblem(chosen.value) ?? latestProblem(chosen.value)) : null;
   if (problem !== null) return err(problem);
   return ok({
     backup: chosen.value as T,
