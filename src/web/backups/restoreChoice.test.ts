@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { admitted } from '../../../test/support/effects/rig.ts';
 import { drillInput } from '../../../test/support/plan/drills.ts';
+import { validate } from '../../model/index.ts';
 import type { MongoDB } from '../api/types.ts';
 import { cloneSpecOf, type Point, sourceOf } from './restoreChoice.ts';
 import { answersIn } from './restoreForm.ts';
@@ -8,10 +8,12 @@ import { answersIn } from './restoreForm.ts';
 const { status } = drillInput().backups[0]!;
 const latest = { position: '3600:7', time: '1970-01-01T01:00:00Z' };
 const point = { name: 'base', type: 'snapshot', at: 0, status: { ...status, latest } } as Point;
+const admitted = (spec: object): unknown =>
+  validate({ apiVersion: 'belay.dev/v1', kind: 'MongoDB', metadata: { name: 'orders' }, spec }).object?.spec;
 const databaseWith = (spec: object): MongoDB =>
   ({
     metadata: { namespace: 'default', name: 'orders', uid: status.source?.uid },
-    spec: admitted('MongoDB', 'orders', { type: 'ReplicaSet', members: 1, ...spec }),
+    spec: admitted({ type: 'ReplicaSet', members: 1, ...spec }),
   }) as MongoDB;
 
 test('the form begins with the latest saved write', () => {
@@ -28,7 +30,7 @@ test("a clone has its source's members, volume, memory and client certificates, 
     security: { authentication: { requireClientTLSAuthentication: true } },
   };
   const source = databaseWith({ ...kept, exposure: { cidrs: ['203.0.113.0/24'] } });
-  const clone = admitted('MongoDB', 'copy', cloneSpecOf(source, point, { backup: 'base' }));
+  const clone = admitted(cloneSpecOf(source, point, { backup: 'base' }));
   expect(clone).toMatchObject({ members: 1, ...kept });
   expect(clone).not.toHaveProperty('exposure');
 });
