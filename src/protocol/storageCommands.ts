@@ -88,6 +88,8 @@ export const storageCommand = union('kind', {
   },
   /** Reads a part of the snapshots and of the oplog archive, and checks their hashes. It continues in the background. */
   readBack: { storage, snapshots, ...READ_BACK_FIELDS, keyFiles },
+  /** Tries a password on the keys of the repository and of the oplog archive in a database's directory. */
+  tryPassword: { storage, password: secretText, previous: secretText, ...withoutSnapshots },
   /** Deletes the backups, snapshots, oplog chunks and markers directly at the prefix, and no other files. */
   purge: {
     storage,
@@ -116,6 +118,10 @@ export type StoredBackups = z.output<typeof storedBackups>;
 const resticTrial = union('state', { works: {}, fails: { message: text }, untested: { message: text } });
 export type ResticTrial = z.output<typeof resticTrial>;
 
+/** `lost` is the first key that only the previous password opens. */
+const passwordTrial = object({ opensAny: flag, lost: text.exactOptional() });
+export type PasswordTrial = z.output<typeof passwordTrial>;
+
 const succeeded = {
   ok: z.literal(true),
   /** For `list`, and for `verify` with the one backup. */
@@ -128,6 +134,7 @@ const succeeded = {
   replayBytes: number.exactOptional(),
   search: searchResult.exactOptional(),
   readBack: readBackResult.exactOptional(),
+  password: passwordTrial.exactOptional(),
   /** For reading a `record`. Absent if the directory has none. */
   record: text.exactOptional(),
   /** For `check`. */

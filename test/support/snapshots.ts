@@ -15,13 +15,19 @@ export const SNAPSHOT = { type: 'snapshot' };
 export const PASSWORD = 'a password for the snapshots';
 export const ENCRYPTION: Fields = { encryption: { passwordSecretKeyRef: { name: 'snapshot-password' } } };
 
-export const applyPassword = (stack: Stack, password = PASSWORD): Promise<unknown> =>
+export const applyPassword = (stack: Stack, password = PASSWORD, annotations?: Fields): Promise<unknown> =>
   stack.apply({
     apiVersion: 'v1',
     kind: 'Secret',
-    metadata: { name: 'snapshot-password' },
+    metadata: { name: 'snapshot-password', annotations },
     stringData: { password },
   });
+
+export const REPLACE_PASSWORD: Fields = { 'belay.dev/replace-password': 'true' };
+
+/** Stores a password that the snapshots do not open with. */
+export const forcePassword = (stack: Stack, password: string): Promise<unknown> =>
+  applyPassword(stack, password, REPLACE_PASSWORD);
 
 function belongsTo(stack: Stack | string, pid: number): boolean {
   try {

@@ -2,10 +2,10 @@ import { X509Certificate } from 'node:crypto';
 import { certificateSerials } from './clients.ts';
 import type { Database, Fields } from './database.ts';
 
-export const secretOf = (name: string, stringData: Fields): Fields => ({
+export const secretOf = (name: string, stringData: Fields, annotations?: Fields): Fields => ({
   apiVersion: 'v1',
   kind: 'Secret',
-  metadata: { name },
+  metadata: { name, ...(annotations && { annotations }) },
   stringData,
 });
 

@@ -12,7 +12,7 @@ export const KEYS = `${REPOSITORY}/keys/`;
 const isKey = (key: string): boolean => /^restic\/keys\/[0-9a-f]{64}$/.test(key);
 
 /** The config and the intact keys, and the keys whose content does not match their name. */
-async function readKeyFiles(
+export async function readKeyFiles(
   files: StorageFiles,
   expected: readonly string[] = [],
 ): Promise<{ readonly stored: KeyFiles; readonly damaged: ReadonlyMap<string, Buffer> }> {
@@ -30,7 +30,7 @@ async function readKeyFiles(
 }
 
 /** Whether the password opens exactly these bytes. restic reads them from a local directory, so the storage cannot answer otherwise. */
-async function opens(restic: Restic, keyFiles: KeyFiles, signal: AbortSignal): Promise<boolean> {
+export async function opens(restic: Restic, keyFiles: KeyFiles, signal: AbortSignal): Promise<boolean> {
   if (keyFiles[CONFIG] === undefined) return false;
   await mkdir(restic.workDirectory, { recursive: true, mode: 0o700 });
   const path = await mkdtemp(join(restic.workDirectory, 'keys-'));

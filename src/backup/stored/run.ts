@@ -23,6 +23,7 @@ import { directoryAt, openStorage, withStorage, withStorageProgress } from '../s
 import { deleteBackups, listBackups, RECORD_FILE } from './backups.ts';
 import { checkFiles, ResticTrials } from './check.ts';
 import { withCheckedContinuations } from './continuations.ts';
+import { tryPassword } from './passwordTrial.ts';
 import { ReadBack } from './readBack.ts';
 import { TestNames } from './testNames.ts';
 
@@ -209,6 +210,12 @@ export class StorageCommands {
           new ReadBack(restic, files, command, resticRun.signal).run(),
         );
         return { ...done, readBack };
+      }
+      case 'tryPassword': {
+        const trial = await withRestic(this.#tools, command, (restic) =>
+          tryPassword(restic, files, command.previous, resticRun.signal),
+        );
+        return { ...done, password: trial };
       }
       case 'pruneOplog':
         await pruneOplog(files, command.before, command.chunksBefore);

@@ -3,6 +3,7 @@ import { attempt } from '../../base/attempt.ts';
 import type { Problem } from '../../base/error.ts';
 import { err, ok, type Result } from '../../base/result.ts';
 import { Secret } from '../../base/secret.ts';
+import { REPLACE_PASSWORD_ANNOTATION } from '../kinds/storagePassword.ts';
 import { DEFAULT_NAMESPACE } from '../schema/meta.ts';
 import { isDnsName } from '../schema/network.ts';
 import { isMap, type Loose, mapAt, textAt } from '../schema/paths.ts';
@@ -12,6 +13,8 @@ export interface SecretDocument {
   readonly namespace: string;
   readonly name: string;
   readonly values: Readonly<Record<string, Secret<string>>>;
+  /** It has `REPLACE_PASSWORD_ANNOTATION`. */
+  readonly replacesPassword?: boolean;
 }
 
 /** Maximum length of a secret value, in characters. */
@@ -39,7 +42,14 @@ export function readSecretDocument(document: Loose): Result<SecretDocument, read
   }
   if (problems.length > 0) return err(problems);
   const namespace = textAt(document, 'metadata', 'namespace') ?? DEFAULT_NAMESPACE;
-  return ok({ namespace, name, values: Object.fromEntries(values) });
+  const replacesPassword =
+    textAt(document, 'metadata', 'annotations', REPLACE_PASSWORD_ANNOTATION) === 'true';
+  return ok({
+    namespace,
+    name,
+    values: Object.fromEntries(values),
+    ...(replacesPassword && { replacesPassword }),
+  });
 }
 
 /** The warning for skipping a built-in Kubernetes resource; undefined for any other document. */

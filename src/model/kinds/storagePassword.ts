@@ -13,3 +13,6 @@ export const flawedPasswordText = (storage: string, flaw: string): string =>
   `the password of BackupStorage ${storage} ${flaw}, so restic and age would read it differently in a recovery without Belay`;
 
 export const LINE_BREAK_HINT = 'a line break at its end is part of a password';
+
+/** On a Secret: its password replaces that of a storage, even if the existing backups need the previous one. */
+export const REPLACE_PASSWORD_ANNOTATION = 'belay.dev/replace-password';

@@ -42,6 +42,7 @@ import { applySecret, type Outcome } from './secretDocuments.ts';
 import { recordSpecChange } from './specChanges.ts';
 import { approvalOnApply } from './storageApproval.ts';
 import { authorizeCredentials } from './storageCredentials.ts';
+import { refuseOtherPassword } from './storagePasswords.ts';
 import {
   certificateProblems,
   lacksCertificates,
@@ -295,6 +296,7 @@ async function checkProtection(
     ...(await readOnlyProblems(deps, next, current === null)),
   ];
   if (problems.length > 0) throw invalid(document, problems);
+  await refuseOtherPassword(deps, current, next);
 }
 
 /** Conversion drops the resourceVersion. In an export from Kubernetes, which has a foreign uid, it means nothing here. */

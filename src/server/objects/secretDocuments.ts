@@ -11,6 +11,7 @@ import { passwordWarnings, snapshotUsing } from './backups.ts';
 import { refuseManagedSecret } from './managed.ts';
 import { noteDeletion, noteOrigin } from './secretOrigins.ts';
 import { refuseExposure } from './storageCredentials.ts';
+import { type PasswordDeps, refuseLostPassword } from './storagePasswords.ts';
 
 export type Outcome = 'created' | 'configured' | 'unchanged';
 
@@ -42,9 +43,9 @@ export function secretProblems(secret: SecretDocument): readonly Problem[] {
   return problems;
 }
 
-/** Stores changed values and removes omitted keys. Throws `Refused` for a managed secret or the password of a snapshot. */
+/** Stores changed values and removes omitted keys. Throws `Refused` for a managed secret, or if backups would lose their password. */
 export async function applySecret(
-  deps: SecretDeps,
+  deps: PasswordDeps,
   secret: SecretDocument,
   { dryRun, by }: { readonly dryRun: boolean; readonly by: Identity | null },
 ): Promise<{ readonly outcome: Outcome; readonly warnings: readonly Problem[] }> {
@@ -62,18 +63,11 @@ export async function applySecret(
   const dropped = known.filter((key) => !Object.hasOwn(values, key) && !published.includes(key));
   const outcome =
     known.length === 0 ? 'created' : changed.length + dropped.length > 0 ? 'configured' : 'unchanged';
-  const lost = [...changed, ...dropped]
-    .filter((key) => known.includes(key))
-    .map((key) => namedSecret(namespace, name, key));
-  const snapshot =
-    lost.length === 0 ? null : await snapshotUsing(deps.store, namespace, (one) => lost.includes(one));
-  const message = `replaces the password of ${snapshot}; keep the previous one, unless you have added this one with restic key add and encrypted the key of any oplog archive with it`;
-  const warnings = [
-    ...(snapshot === null ? [] : [{ path: 'data', message }]),
-    ...(await passwordWarnings(deps.store, secret)),
-  ];
-  if (dryRun || outcome === 'unchanged') return { outcome, warnings };
   const pathOf = (key: string): string => namedSecret(namespace, name, key);
+  const changes = new Map([...changed, ...dropped].map((key) => [pathOf(key), values[key] ?? null]));
+  if (!secret.replacesPassword) await refuseLostPassword(deps, namespace, changes);
+  const warnings = await passwordWarnings(deps.store, secret);
+  if (dryRun || outcome === 'unchanged') return { outcome, warnings };
   if (by !== null) {
     await noteValues(deps, namespace, new Map(changed.map((key) => [pathOf(key), values[key] ?? null])), by);
     for (const key of dropped) await noteDeletion(deps, pathOf(key));
@@ -141,7 +135,7 @@ export async function removeSecret(deps: SecretDeps, namespace: string, name: st
   if (snapshot !== null)
     throw refused(
       `secret ${namespace}/${name} holds the password of ${snapshot}`,
-      'delete the snapshots first, or remove spec.encryption from the BackupStorage',
+      'delete the snapshots first',
     );
   for (const path of await deps.secrets.list(prefix)) await noteDeletion(deps, path);
   await deps.secrets.delete(prefix);

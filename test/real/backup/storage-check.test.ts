@@ -15,7 +15,7 @@ import { resticBuild } from '../../support/restic.ts';
 import { ONE_MEMBER } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
-import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
+import { applyPassword, ENCRYPTION, forcePassword } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
 import { runStorageCommand } from '../../support/storageCommands.ts';
 
@@ -154,7 +154,7 @@ test('a password with a line break fails a new storage, and only warns on one th
   });
   await nextBackup(db);
   const path = `${stack.dir}/backups`;
-  await applyPassword(stack, 'correct horse\n');
+  await forcePassword(stack, 'correct horse\n');
   await stack.apply(documentOf('BackupStorage', 'found', { type: 'Filesystem', path, ...ENCRYPTION }));
   expect((await withReason('found', 'Accessible', 1)).warnings[0]).toContain(
     'keep it for the existing backups',

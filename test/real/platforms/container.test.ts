@@ -237,7 +237,7 @@ function suite(): void {
     expect(container.log + described.out).not.toContain('stopped unexpectedly');
     expect(container.log).not.toMatch(/only 0.25 GB|no working copy/);
     expect(container.log).toContain('mongodbusers/reports is no longer in');
-    expect(await health()).toMatch(/^0 .*\nerror: .*would change the password of BackupStorage local/);
+    expect(await health()).toMatch(/^0 .*\nerror: [\s\S]*the password of BackupStorage local is not changed/);
   });
 
   test('a drill runs beside the database', SLOW, async () => {

@@ -12,7 +12,13 @@ import { killChild } from '../../support/hosts.ts';
 import { MONGODB, MONGODB_6_EARLIER, MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { contents, insert, ONE_MEMBER, range, restore } from '../../support/restores.ts';
 import { spareDirectories } from '../../support/snapshotRestores.ts';
-import { applyPassword, resticProcesses, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
+import {
+  applyPassword,
+  forcePassword,
+  resticProcesses,
+  SNAPSHOT,
+  suspendRestic,
+} from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
 /** For behavior that does not depend on the build. */
@@ -85,7 +91,8 @@ test('the proof passes by itself once the build works, and leaves no files', asy
 });
 
 testOnce('a wrong password is reported until the right one is back', async () => {
-  await applyPassword(stack, 'another password');
+  await expect(applyPassword(stack, 'another password')).rejects.toThrow(/does not open .*restic/);
+  await forcePassword(stack, 'another password');
   // The archive starts again first, which is the reason for a moment.
   await expect
     .poll(backupReady, { timeout: stack.patience })

@@ -10,7 +10,7 @@ import { killChild } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { range, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { snapshotPolicy, spareDirectories, startWithPassword } from '../../support/snapshotRestores.ts';
-import { applyPassword } from '../../support/snapshots.ts';
+import { applyPassword, forcePassword } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
 const COUNT = 4_000;
@@ -75,7 +75,7 @@ afterEach(async () => {
 });
 
 test('a wrong password and a damaged pack are reported', async () => {
-  await applyPassword(stack, 'another password');
+  await forcePassword(stack, 'another password');
   await request('locked');
   expect((await untilRestore(stack, 'locked')).message).toContain('password does not open');
   await applyPassword(stack);

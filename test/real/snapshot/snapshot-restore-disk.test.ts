@@ -37,7 +37,7 @@ import {
   spareDirectories,
   startWithPassword,
 } from '../../support/snapshotRestores.ts';
-import { applyPassword } from '../../support/snapshots.ts';
+import { applyPassword, forcePassword } from '../../support/snapshots.ts';
 
 /** A proof would take and free disk space while the test measures it. */
 const withoutProofs = (pitr: boolean) => ({
@@ -81,7 +81,7 @@ test.skipIf(process.getuid?.() !== 0)(
     await expect
       .poll(async () => (await restore('--plan')).err, { timeout: stack.patience })
       .toMatch(/needs about .*\(--previous-data discard/);
-    await applyPassword(stack, 'wrong');
+    await forcePassword(stack, 'wrong');
     expect((await restore('--previous-data', 'discard', '--yes')).out).toContain('no data was changed');
     expect(await contents(db)).toEqual({ 'shop.orders': range(101) });
     await applyPassword(stack);

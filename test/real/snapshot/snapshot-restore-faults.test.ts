@@ -8,7 +8,7 @@ import { crashControlPlane, killChild } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, range, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { snapshotPolicy, spareDirectories, startWithPassword } from '../../support/snapshotRestores.ts';
-import { applyPassword, resticProcesses } from '../../support/snapshots.ts';
+import { applyPassword, forcePassword, resticProcesses } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
 const CURRENT = { 'shop.orders': range(101) };
@@ -53,7 +53,7 @@ async function expectUntouched(work: () => Promise<unknown>): Promise<void> {
 
 test('a missing password is refused, and a wrong one fails before the data is touched', () =>
   expectUntouched(async () => {
-    await applyPassword(stack, 'wrong');
+    await forcePassword(stack, 'wrong');
     await request('wrong');
     expect(await untilRestore(stack, 'wrong')).toMatchObject({
       state: 'Failed',
@@ -61,13 +61,10 @@ test('a missing password is refused, and a wrong one fails before the data is to
     });
     const { spec, ...storage } = JSON.parse(await stack.run('get', 'backupstorage', 'disk', '-o', 'json'));
     const document = { ...storage, metadata: { name: 'disk' }, status: undefined };
-    await stack.apply({
-      ...document,
-      spec: { ...spec, encryption: { passwordSecretKeyRef: { name: 'none' } } },
-    });
-    const missing = await stack.belay(['restore', 'create', 'orders', '--backup', 'first', '--yes']);
-    expect(missing.err).toContain('Secret default/none');
-    await stack.apply({ ...document, spec });
+    const encryption = { passwordSecretKeyRef: { name: 'none' } };
+    await expect(stack.apply({ ...document, spec: { ...spec, encryption } })).rejects.toThrow(
+      'would have none',
+    );
     await applyPassword(stack);
   }));
 

@@ -22,6 +22,7 @@ import {
   addBlobs,
   applyPassword,
   ENCRYPTION,
+  forcePassword,
   LOCKED_PASS,
   lockedMembers,
   PASSWORD,
@@ -174,7 +175,8 @@ test('a kept snapshot outlives its database, and takes the repository with it ev
   await expect(
     stack.server.api.request('DELETE', objectPath('secrets', 'default', 'snapshot-password')),
   ).rejects.toThrow('holds the password of snapshot second');
-  expect(JSON.stringify(await applyPassword(stack, 'another password'))).toContain('replaces the password');
+  await expect(applyPassword(stack, 'another password')).rejects.toThrow('does not open');
+  await forcePassword(stack, 'other');
   expect((await backups.until('second', ({ problem }) => problem !== undefined)).problem).toEqual({
     reason: 'Damaged',
     message: expect.stringContaining('password'),

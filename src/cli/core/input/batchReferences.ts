@@ -34,7 +34,7 @@ const inSameNamespace = (a: unknown, b: unknown, byDefault: string): boolean =>
 const hasKey = (secret: unknown, key: string): boolean =>
   ['data', 'stringData'].some((field) => Object.hasOwn(mapAt(secret, field), key));
 
-/** The storages of a database with a recovery window, or the database of a Backup. Admission looks at them. */
+/** The password of a storage, the storages of a database with a recovery window, or the database of a Backup. Admission looks at them. */
 function prerequisitesOf(
   { value }: SourceDocument,
   documents: readonly SourceDocument[],
@@ -46,6 +46,8 @@ function prerequisitesOf(
         textAt(other, 'kind') === kind && nameOf(other) === name && inSameNamespace(other, value, namespace),
     );
   const [kind, spec] = [textAt(value, 'kind'), mapAt(withBackupDefaults(mapAt(value)), 'spec')];
+  if (kind === 'BackupStorage')
+    return named('Secret', textAt(spec, 'encryption', 'passwordSecretKeyRef', 'name'));
   if (kind === 'MongoDB') return windowStorages(spec).flatMap((name) => named('BackupStorage', name));
   return kind === 'Backup' ? named('MongoDB', textAt(spec, 'mongodbResourceRef', 'name')) : [];
 }
@@ -95,6 +97,8 @@ export function dryRunBody(
     pendingSecrets = secretsIn(earlier)
       .filter((secret) => hasKey(secret, 'ca-pem') || hasKey(secret, 'ca.crt'))
       .slice(-MAX_CA_SECRETS);
+  else if (textAt(value, 'kind') === 'BackupStorage')
+    pendingSecrets = secretsIn(prerequisitesOf(document, documents, namespace));
   const storages = withPrerequisites(document, documents, namespace).filter(
     (other) => other !== document && textAt(other.value, 'kind') === 'BackupStorage',
   );

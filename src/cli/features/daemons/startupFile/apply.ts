@@ -8,7 +8,6 @@ import { eventOn, type ObjectKey } from '../../../../engine/store.ts';
 import type { SourceDocument } from '../../../../model/index.ts';
 import { textAt } from '../../../../model/schema/paths.ts';
 import type { ControlPlane } from '../../../../server/controlplane.ts';
-import { passwordChanges } from '../../../../server/objects/storagePasswords.ts';
 import type { RunningServer } from '../../../../server/start.ts';
 import { type Context, kindOf, makeContext } from '../../../core/context.ts';
 import { type Report, reportOn, reportText, syntaxReports } from '../../../core/display/reports.ts';
@@ -100,11 +99,8 @@ async function applyAll(files: StartupFiles, failures: string[]): Promise<void> 
     secrets === undefined ? { documents: [], failures: [], warnings: [] } : readSecretFiles(secrets);
   failures.push(...secretFiles.failures);
   for (const warning of secretFiles.warnings) context.terminal.err(`warning: ${warning}`);
-  const changes = await passwordChanges(controlPlane, secretFiles.documents, context.namespace);
-  failures.push(...changes.map(({ message }) => message));
-  const safe = secretFiles.documents.filter((secret) => !changes.some(({ document }) => document === secret));
-  for (const secret of safe) {
-    const result = await applyDocument(context, secret, safe);
+  for (const secret of secretFiles.documents) {
+    const result = await applyDocument(context, secret, secretFiles.documents);
     if ('report' in result) failures.push(reportText(result.report));
   }
   const isFirstStart = (await listAll(controlPlane.store, 'MongoDB')).length === 0;
@@ -127,9 +123,7 @@ async function applyFile(
     ...(await validateDocuments(context, documents)).reports,
     ...(problems.length > 0 ? [] : ((await files.check?.(documents)) ?? [])),
   ];
-  const changes = await passwordChanges(controlPlane, documents, context.namespace);
-  const refusals = [...reports.map(reportText), ...changes.map(({ message }) => message)];
-  if (refusals.length > 0) return refusals;
+  if (reports.length > 0) return reports.map(reportText);
 
   const prerequisites = ofKind(documents, 'Secret', 'BackupStorage');
   const others = documents.filter((document) => !prerequisites.includes(document));
