@@ -7,7 +7,6 @@ import { succeededStatus } from '../src/mongodb/plan/protection/backup/catalog/b
 import { completeStatus } from '../src/mongodb/plan/protection/backup/status.ts';
 import type { BackupInfo } from '../src/protocol/backupInfo.ts';
 import type { BackupFacts } from '../src/protocol/backups.ts';
-import { FEATURES } from '../src/protocol/features.ts';
 import type { MemberCommand } from '../src/protocol/goalConfig.ts';
 import { storageLocation } from '../src/protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../src/protocol/storageCommands.ts';
@@ -15,9 +14,6 @@ import type { StorageCommand, StorageResult } from '../src/protocol/storageComma
 const DAYS = 7;
 /** How often a replica set uploads a segment. */
 export const ARCHIVE_PERIODS = { idle: MINUTE, busy: 10 * SECOND };
-export const WINDOW_FEATURES = FEATURES.filter(
-  (name) => !['preflight', 'collations', 'proofs'].includes(name),
-);
 export const PER_STORAGE = 50;
 export const storageOf = (database: number): string => `storage-${Math.floor(database / PER_STORAGE)}`;
 export const windowOf = (database: number): object => ({

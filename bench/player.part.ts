@@ -4,6 +4,7 @@
  */
 
 import { readFileSync } from 'node:fs';
+import pkg from '../package.json' with { type: 'json' };
 import type { Log } from '../src/base/log.ts';
 import {
   type AgentConnection,
@@ -12,6 +13,7 @@ import {
   FenceGate,
   type MemberItem,
 } from '../src/channel/index.ts';
+import { FEATURES } from '../src/protocol/features.ts';
 import type { MemberCommand } from '../src/protocol/goalConfig.ts';
 import { type MonitorQuery, SAMPLE_INTERVAL, SAMPLES_KEPT } from '../src/protocol/monitor.ts';
 import { peaksOf } from '../src/protocol/peaks.ts';
@@ -27,7 +29,7 @@ import {
   itemsOf,
   recordOf,
 } from './fleet.part.ts';
-import { ARCHIVE_PERIODS, WINDOW_FEATURES, Windows } from './fleetWindows.part.ts';
+import { ARCHIVE_PERIODS, Windows } from './fleetWindows.part.ts';
 
 export type ToPlayer = { readonly t: 'report' | 'upload'; readonly perSecond: number };
 export type FromPlayer =
@@ -104,8 +106,7 @@ function membersByHost(fleet: FleetFile): readonly Map<string, MemberItem>[] {
   fleet.uids.forEach((uid, cluster) => {
     const want = desiredOf(uid, cluster, spec);
     itemsOf(recordOf(fleet.size, cluster, want), want).forEach((item, i) => {
-      const facts = { ...item.facts, ...(fleet.size.windowsSince && { features: WINDOW_FEATURES }) };
-      hosts[hostOf(fleet.size, cluster, i)]?.set(facts.serviceId, { ...item, facts });
+      hosts[hostOf(fleet.size, cluster, i)]?.set(item.facts.serviceId, item);
     });
   });
   return hosts;
@@ -170,7 +171,8 @@ function stateOf(fleet: FleetFile, host: number, members: ReadonlyMap<string, Me
     host: () => ({
       name: hostName(host),
       address: `${hostName(host)}.example.com`,
-      agentVersion: '0.1.0',
+      agentVersion: pkg.version,
+      architecture: 'x86_64',
       os: 'linux',
       cpus: 8,
       memoryBytes: 32e9,
@@ -179,7 +181,7 @@ function stateOf(fleet: FleetFile, host: number, members: ReadonlyMap<string, Me
       fingerprint: hostName(host),
       executables: { mongod: [fleet.version] },
       labels: {},
-      features: fleet.size.windowsSince ? WINDOW_FEATURES : ['history', 'metricDetails'],
+      features: FEATURES,
     }),
     members: () => [...members.values()],
     member: (serviceId) => members.get(serviceId) ?? null,

@@ -22,7 +22,7 @@ import { useRclone } from '../install/rclone.ts';
 import { obtainRestic, type ResticBuild } from '../install/restic.ts';
 import { UNKNOWN_ICU } from '../model/mongodb/collation.ts';
 import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
-import { FEATURES, type Feature } from '../protocol/features.ts';
+import { FEATURES } from '../protocol/features.ts';
 import { bounded, systemClock } from '../system/clock.ts';
 import { takeLock } from '../system/lock.ts';
 import { keepReserve } from '../system/reserve.ts';
@@ -384,7 +384,7 @@ class Agent implements LocalAgent {
           this.#executables.find('mongod', version),
         ),
       restic: () => this.#restic(),
-      features: this.#features,
+      abilities: this.#abilities,
       bindIp: this.#options.bindIp ?? null,
       ownsNetwork: isDedicatedHost(this.#options.name),
       sizedMember: this.#options.sizedMember,
@@ -440,9 +440,8 @@ class Agent implements LocalAgent {
     return [this.#options.binDir, process.env['PATH']].join(delimiter);
   }
 
-  get #features(): readonly Feature[] {
-    if (this.#options.backupInstallers) return FEATURES;
-    return FEATURES.filter((feature) => feature !== 'backups' && feature !== 'snapshots');
+  get #abilities(): Pick<HostFacts, 'features' | 'simulated'> {
+    return { features: FEATURES, ...(!this.#options.backupInstallers && { simulated: true }) };
   }
 
   async #restic(): Promise<ResticBuild> {
@@ -534,7 +533,7 @@ class Agent implements LocalAgent {
       ...read,
       ...builds,
       ...(installer && { alsoFromVendor: alsoFromVendor(installer, executables['mongod'] ?? []) }),
-      features: this.#features,
+      ...this.#abilities,
       ...(this.#resticVersion && { resticVersion: this.#resticVersion }),
       unusable: unusable.map(([version]) => version),
       warnings: [

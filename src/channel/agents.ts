@@ -44,6 +44,8 @@ export interface HostReport {
 export interface Agents {
   hosts(): readonly HostReport[];
   host(name: string): HostReport | null;
+  /** The version of the host's agent, if it keeps connecting and is refused as too old. */
+  refusedVersion?(host: string): string | undefined;
   member(ref: MemberRef): MemberReport | null;
   /** Has the agent read the member's status and check its peers now. Rejects when no answer comes in time. */
   observe(ref: MemberRef): Promise<MemberFacts>;

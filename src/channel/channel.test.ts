@@ -17,7 +17,7 @@ import { secret } from '../base/secret.ts';
 import type { Fence } from '../engine/store.ts';
 import type { MemberCommand, MemberGoalConfig } from '../protocol/goalConfig.ts';
 import type { AgentChange } from './agents.ts';
-import { PING_GROUPS, PING_INTERVAL } from './limits.ts';
+import { CLOSE, PING_GROUPS, PING_INTERVAL, PROTOCOL_VERSION, REFUSAL_LIFETIME } from './limits.ts';
 
 const FENCE: Fence = { lease: 'p0', epoch: 1 };
 let ca: TestCa;
@@ -333,7 +333,7 @@ test('messages that are none, of another protocol version or with wrong facts cl
   const wrong = [
     'not json',
     JSON.stringify({ t: 'report', members: [] }),
-    JSON.stringify({ ...hello, v: 2 }),
+    JSON.stringify({ ...hello, v: PROTOCOL_VERSION + 1 }),
     JSON.stringify({ ...hello, members: [{ clusterUid: 'u', facts: { serviceId: 's' } }] }),
     JSON.stringify({ ...hello, host: { name: 'host-a' } }),
   ];
@@ -349,6 +349,30 @@ test('messages that are none, of another protocol version or with wrong facts cl
     expect(code).toBe(4000);
   }
   expect(control.agents.hosts()).toEqual([]);
+});
+
+test('an agent older than the previous release is refused, and named until it is upgraded or stays away', async () => {
+  const clock = manualClock();
+  const control = await plane({ clock });
+  const { keyPem: key, certificatePem: cert } = await ca.issue('host-a');
+  const connectOldAgent = async (): Promise<void> => {
+    const ws = new WebSocket(`${control.url.replace('https', 'wss')}/agent/v1`, { ca: ca.caPem, key, cert });
+    await once(ws, 'open');
+    const host = { name: 'host-a', agentVersion: '0.6.0' };
+    ws.send(JSON.stringify({ t: 'hello', v: 1, session: 'x', host, members: [] }));
+    const [code, reason] = await once(ws, 'close');
+    expect([code, String(reason)]).toEqual([CLOSE.refused, expect.stringContaining('older than')]);
+    expect([control.agents.hosts(), control.agents.refusedVersion('host-a')]).toEqual([[], '0.6.0']);
+  };
+  await connectOldAgent();
+  clock.advance(REFUSAL_LIFETIME);
+  expect(control.agents.refusedVersion('host-a')).toBeUndefined();
+  await connectOldAgent();
+  const upgraded = await agent('host-a', [control.url]);
+  await connected(control, 'host-a');
+  upgraded.connection.close();
+  await connected(control, 'host-a', false);
+  expect(control.agents.refusedVersion('host-a')).toBeUndefined();
 });
 
 test('other paths of the same server are left to others', async () => {

@@ -8,12 +8,10 @@ import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import { object, text } from '../protocol/schema.ts';
 import type { AgentIdentity, ConnectOptions } from './clientOptions.ts';
-import type { MemberItem } from './facts.ts';
 import {
   BACKPRESSURE,
   BACKPRESSURE_RETRY,
   CLOSE,
-  EFFECT_TIMEOUT,
   LOOK_TIMEOUT,
   MAX_MESSAGE,
   PING_INTERVAL,
@@ -32,7 +30,6 @@ import {
   type RenewedIdentity,
   type ServerMessage,
 } from './protocol.ts';
-import { hostToWire, memberToWire } from './released/reports.ts';
 import { disconnected, Requests } from './requests.ts';
 import { checkControlPlaneIdentity } from './serverIdentity.ts';
 import { decode } from './wire.ts';
@@ -50,6 +47,7 @@ export class ControlPlaneLink {
   #received = false;
   #closed = false;
   #rejected = false;
+  #welcomed = false;
   #flushing = false;
   #cancelReconnect: () => void = () => {};
   #cancelWatch: () => void = () => {};
@@ -131,8 +129,8 @@ export class ControlPlaneLink {
       t: 'hello',
       v: PROTOCOL_VERSION,
       session: this.#session,
-      host: hostToWire(state.host()),
-      members: state.members().map(itemToWire),
+      host: state.host(),
+      members: state.members(),
       ...(fences.mark !== null && { mark: fences.mark }),
     });
     this.#watch();
@@ -140,7 +138,11 @@ export class ControlPlaneLink {
 
   #lost(ws: WebSocket, code: number, reason: string): void {
     if (ws !== this.#ws || this.#closed) return;
-    if (this.ready) this.#options.log.warn('control plane lost', { url: this.url, code, reason });
+    const { log } = this.#options;
+    if (code === CLOSE.protocol && !this.#welcomed) {
+      const fix = 'if it is of an earlier release than this agent, upgrade it; the members keep running';
+      log.warn('the control plane refuses the report of this agent', { url: this.url, reason, fix });
+    } else if (this.ready) log.warn('control plane lost', { url: this.url, code, reason });
     this.#reset();
     const wait = this.#backoff(code);
     const { clock } = this.#options;
@@ -156,6 +158,7 @@ export class ControlPlaneLink {
 
   #reset(): void {
     this.ready = false;
+    this.#welcomed = false;
     this.#flushing = false;
     this.#cancelReconnect();
     this.#cancelWatch();
@@ -188,6 +191,7 @@ export class ControlPlaneLink {
       const message = decodeMessage(data) as ServerMessage;
       if (message.t === 'welcome') {
         this.#attempts = 0;
+        this.#welcomed = true;
         this.#options.log.info('connected', { url: this.url, controlPlane: message.controlPlane });
         this.#options.onConnected?.(this.url);
       } else this.#requests?.take(message);
@@ -199,12 +203,9 @@ export class ControlPlaneLink {
 
   async #answer(ask: AgentAsk, expiresAt: Millis | undefined): Promise<unknown> {
     const { handlers, fences, clock } = this.#options;
-    // A control plane before 0.7.0 sends no expiry.
-    const deadline =
-      expiresAt ?? monotonicNow(clock) + ('timeoutMillis' in ask ? ask.timeoutMillis : EFFECT_TIMEOUT);
     const refuseIfExpired = (): void => {
       // The outcome of the step stays unknown, because an earlier request for it may have been carried out.
-      if (monotonicNow(clock) > deadline)
+      if (expiresAt !== undefined && monotonicNow(clock) > expiresAt)
         throw new BelayError('RequestExpired', 'the request expired before the agent could carry it out', {
           retry: 'unknown-outcome',
         });
@@ -246,7 +247,7 @@ export class ControlPlaneLink {
         const facts = await handlers.observe(ask.serviceId);
         // The report goes first, so that a guard that runs after the reply sees what was observed.
         this.#flushMember(ask.serviceId);
-        return memberToWire(facts);
+        return facts;
       }
       case 'inspectExternal':
         return handlers.inspectExternal?.(ask.request);
@@ -291,9 +292,9 @@ export class ControlPlaneLink {
     }
     const { state } = this.#options;
     const items = [...this.#dirty].map((id) => [id, state.member(id)] as const);
-    const members = items.flatMap(([, item]) => (item ? [itemToWire(item)] : []));
+    const members = items.flatMap(([, item]) => (item ? [item] : []));
     const gone = items.flatMap(([id, item]) => (item ? [] : [id]));
-    const host = this.#hostDirty ? { host: hostToWire(state.host()) } : {};
+    const host = this.#hostDirty ? { host: state.host() } : {};
     this.#dirty.clear();
     this.#hostDirty = false;
     this.#write({ t: 'report', ...host, members, gone });
@@ -316,8 +317,6 @@ export function isRejected(url: string, identity: AgentIdentity): Promise<boolea
     });
   });
 }
-
-const itemToWire = (item: MemberItem): MemberItem => ({ ...item, facts: memberToWire(item.facts) });
 
 const isUnauthorized = (error: Error): boolean => error.message === 'Unexpected server response: 401';
 

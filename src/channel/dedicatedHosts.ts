@@ -3,6 +3,7 @@
  * database's members or credentials. Its name says so, and the agent's certificate proves the name.
  */
 import { createHash } from 'node:crypto';
+import { dedicatedPlatformOf } from '../protocol/agentVersion.ts';
 import type { Agents, HostReport } from './agents.ts';
 
 /** `owner` is the project or database. The name fits the 63 characters of a certificate subject. */
@@ -19,7 +20,7 @@ export function dedicatedHostName(
 export const podHostName = (project: string, hostname: string): string =>
   dedicatedHostName('kubernetes', project, hostname);
 
-export const isDedicatedHost = (name: string): boolean => /\.[0-9a-f]{16}\.(?:kubernetes|zerops)$/.test(name);
+export const isDedicatedHost = (name: string): boolean => dedicatedPlatformOf(name) !== undefined;
 
 /** The machines of the `hosts` platform. */
 export const sharedHosts = (agents: Pick<Agents, 'hosts'>): readonly HostReport[] =>

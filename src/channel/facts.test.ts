@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { memberFacts } from '../../test/support/channel/facts.ts';
 import { BackupFixture } from '../../test/support/plan/backups.ts';
 import { readMemberFacts, readMemberItem, readStorageResult } from './facts.ts';
-import { memberToWire } from './released/reports.ts';
 
 test('the PBM errors that Belay repairs are classified in reports and in replies', () => {
   const f = new BackupFixture();
@@ -16,7 +15,7 @@ test('the PBM errors that Belay repairs are classified in reports and in replies
       error: 'streaming oplog: oplog has insufficient range',
     },
   };
-  const facts = memberToWire(f.scene().all[0]!.facts!);
+  const facts = f.scene().all[0]!.facts!;
   for (const read of [readMemberFacts(facts), readMemberItem({ clusterUid: null, facts }).facts])
     expect(read.backup?.inventory).toMatchObject({
       nodes: [{ storageEmptied: true }],
@@ -33,12 +32,17 @@ test("a newer agent's fields, and its values of unchecked fields, are passed on 
   );
 });
 
-test('backup facts travel under their released name', () => {
+test('an agent of 0.7.0 sends its backup facts as pbm, and shows the simulator by its features', () => {
   const facts = new BackupFixture().scene().all[0]!.facts!;
   const { backup, ...others } = facts;
   expect(backup).toBeDefined();
-  expect(memberToWire(facts)).toEqual({ ...others, commands: expect.any(Array), pbm: backup });
   expect(readMemberFacts({ ...others, pbm: backup })).toEqual(facts);
+  const lists = [['monitor'], ['monitor', 'backups'], []];
+  expect(lists.map((features) => readMemberFacts({ ...others, features }).simulated)).toEqual([
+    true,
+    undefined,
+    undefined,
+  ]);
 });
 
 test("the texts in a released agent's reports and replies get their codes", () => {

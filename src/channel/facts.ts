@@ -17,7 +17,6 @@ import {
   completeMemberFacts,
   completeStorageResult,
   memberFromWire,
-  withImpliedFeatures,
   withSimulated,
 } from './released/reports.ts';
 import { decode } from './wire.ts';
@@ -41,8 +40,7 @@ const readItem = reader(memberItem, 'member');
 const readFacts = reader(memberFacts, 'member');
 const readHost = reader(hostFacts, 'host');
 
-export const readHostFacts = (value: unknown): HostFacts =>
-  withSimulated(withImpliedFeatures(readHost(value)));
+export const readHostFacts = (value: unknown): HostFacts => withSimulated(readHost(value));
 
 export function readMemberFacts(value: unknown): MemberFacts {
   const facts = completeMemberFacts(readFacts(memberFromWire(value)));

@@ -1,8 +1,13 @@
 /** Limits and timeouts of the agent channel. */
 import { type Bytes, HOUR, KIB, MIB, type Millis, SECOND } from '../base/units.ts';
 
-/** Changes when a message changes its meaning; new optional fields do not change it. */
-export const PROTOCOL_VERSION = 1;
+/**
+ * Changes when a message changes its meaning; new optional fields do not change it. Since version 2, a report lists no feature that
+ * every agent has. A control plane of 0.7.0 refuses that version, and so cannot mistake a new agent for a very old one.
+ */
+export const PROTOCOL_VERSION = 2;
+/** The version that agents of the previous release speak. */
+export const PREVIOUS_PROTOCOL_VERSION = 1;
 /** Fits the hello of a host with 2,000 members. */
 export const MAX_MESSAGE: Bytes = 16 * MIB;
 /** Reports are delayed and coalesced above this many unsent bytes. */
@@ -22,6 +27,8 @@ export const RECONNECT_FIRST: Millis = 200;
 export const RECONNECT_CAP: Millis = 5 * SECOND;
 /** Backoff after another agent took over the host name, to limit flapping. */
 export const REPLACED_WAIT: Millis = 30 * SECOND;
+/** A refused agent tries again after `REPLACED_WAIT`. One that stays away for this long counts as an absent host. */
+export const REFUSAL_LIFETIME: Millis = 4 * REPLACED_WAIT;
 /** A connection that has not said hello by then is closed. */
 export const HELLO_TIMEOUT: Millis = 10 * SECOND;
 /** Requests in flight per host. */

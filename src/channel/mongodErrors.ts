@@ -1,4 +1,4 @@
-/** Classifies the errors that mongod reports only as text. That happens on receipt, so it also covers released agents. */
+/** Classifies the errors that mongod reports only as text. */
 import type { ExternalMemberFacts } from '../protocol/external.ts';
 import type { PeerFacts, ProcessFacts } from '../protocol/facts.ts';
 

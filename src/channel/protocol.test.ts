@@ -2,14 +2,7 @@ import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
 import { goalConfig } from '../../test/support/channel/facts.ts';
 import { list, text } from '../protocol/schema.ts';
-import {
-  decodeAsk,
-  decodeError,
-  decodeGoalConfig,
-  decodeMessage,
-  encodeAsk,
-  encodeGoalConfig,
-} from './protocol.ts';
+import { decodeAsk, decodeError, decodeGoalConfig, decodeMessage, encodeGoalConfig } from './protocol.ts';
 import { decode } from './wire.ts';
 
 const as = { user: 'u', db: 'admin', password: 'hunter2' };
@@ -48,28 +41,6 @@ test('validation stops at the first error', () => {
     'items[1]',
   );
   expect(seen).toEqual(['a']);
-});
-
-test.each([
-  [
-    'pbmGoal',
-    'setBackupGoal',
-    { goal: { version: 1, run: true, login: { user: 'u', db: 'admin', password: 'p' } } },
-  ],
-  ['pbmStart', 'startBackupJob', { requestId: 'a', job: { kind: 'resync' } }],
-  ['pbmCancel', 'cancelBackupJob', { requestId: 'a' }],
-  ['pbmLock', 'allowSnapshotLock', { requestId: 'a' }],
-])('the released command %s is %s inside Belay', (released, kind, fields) => {
-  const params = {
-    serviceId: 's',
-    command: { kind: released, ...fields },
-    timeoutMillis: 1,
-    stepId: 'step',
-    fence: { lease: 'lease', epoch: 1 },
-  };
-  const ask = decodeAsk('run', params);
-  expect(ask).toMatchObject({ command: { kind } });
-  expect(encodeAsk(ask).params).toEqual(params);
 });
 
 test("a peer's error carries only the validated fields", () => {

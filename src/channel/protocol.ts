@@ -27,7 +27,6 @@ import { list, number, object, opaque, text, type UnionOf, union } from '../prot
 import { storageCommand } from '../protocol/storageCommands.ts';
 import { tunnelRequest } from '../protocol/tunnel.ts';
 import type { MemberItem } from './facts.ts';
-import { commandFromWire, commandToWire, operationToWire } from './released/requests.ts';
 import { decode, protocolError, reveal } from './wire.ts';
 
 const wireError = object({
@@ -133,18 +132,12 @@ export function encodeAsk(request: AgentAsk): {
   readonly params: unknown;
 } {
   const { method, ...params } = request;
-  const released = {
-    ...(request.method === 'run' && { command: commandToWire(request.command) }),
-    ...(request.method === 'startOperation' && { operation: operationToWire(request.operation) }),
-  };
-  return { method, params: reveal({ ...params, ...released }) };
+  return { method, params: reveal(params) };
 }
 
 /** Throws `ProtocolError` for an unknown method or invalid parameters. */
 export function decodeAsk(method: string, params: unknown): AgentAsk {
-  const request: Record<string, unknown> = { ...(params as object), method };
-  if (method === 'run') request['command'] = commandFromWire(request['command']);
-  return decode(ask, request, 'request');
+  return decode(ask, { ...(params as object), method }, 'request');
 }
 
 export const encodeError = ({ code, message, retry, fix }: BelayError): WireError => ({

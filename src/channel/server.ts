@@ -10,6 +10,7 @@ import { type Clock, repeat } from '../base/clock.ts';
 import { asBelayError, permanent } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
+import { tooOldAgent } from '../protocol/agentVersion.ts';
 import { externalMemberFacts } from '../protocol/external.ts';
 import { list, secretText } from '../protocol/schema.ts';
 import { TUNNEL_POLL, tunnelReply } from '../protocol/tunnel.ts';
@@ -30,6 +31,7 @@ import {
   MAX_MESSAGE,
   PING_GROUPS,
   PING_INTERVAL,
+  REFUSAL_LIFETIME,
   RESPONSE_GRACE,
 } from './limits.ts';
 import { classifyHeartbeats } from './mongodErrors.ts';
@@ -79,6 +81,7 @@ export class AgentServer implements Agents {
   });
   readonly #entries = new Map<string, HostEntry<AgentLink>>();
   readonly #links = new Map<AgentLink, Authenticated>();
+  readonly #refusals = new Map<string, { readonly version: string; readonly cancelExpiry: () => void }>();
   readonly #listeners = new Set<(change: AgentChange) => void>();
   readonly #detach: (() => void)[] = [];
   #hosts: readonly HostReport[] | null = null;
@@ -115,6 +118,10 @@ export class AgentServer implements Agents {
 
   host(name: string): HostReport | null {
     return this.#entries.get(name)?.report ?? null;
+  }
+
+  refusedVersion(host: string): string | undefined {
+    return this.host(host)?.connected ? undefined : this.#refusals.get(host)?.version;
   }
 
   member(ref: MemberRef): MemberReport | null {
@@ -269,6 +276,7 @@ export class AgentServer implements Agents {
       log,
       controlPlane: name,
       hello: (state) => this.#join(host, link, state),
+      refused: (version) => this.#refuse(host, version),
       entry: () => this.#current(host, link),
       changed: (changes) => this.#emit(changes),
       renew: (csrPem) => {
@@ -283,8 +291,29 @@ export class AgentServer implements Agents {
     link.expectHello(HELLO_TIMEOUT);
   }
 
+  #refuse(host: string, version: string): void {
+    const { clock, log } = this.#options;
+    const isKnown = this.#refusals.get(host)?.version === version;
+    this.#dropRefusal(host);
+    const cancelExpiry = clock.at(clock.now() + REFUSAL_LIFETIME, () => {
+      this.#dropRefusal(host);
+      this.#emit([{ kind: 'host', host }]);
+    });
+    this.#refusals.set(host, { version, cancelExpiry });
+    if (isKnown) return;
+    const { message, fix } = tooOldAgent(host, version);
+    log.warn(message, { fix });
+    this.#emit([{ kind: 'host', host }]);
+  }
+
+  #dropRefusal(host: string): void {
+    this.#refusals.get(host)?.cancelExpiry();
+    this.#refusals.delete(host);
+  }
+
   /** A host's newest connection replaces the previous one. */
   #join(host: string, link: AgentLink, state: FullState): readonly AgentChange[] {
+    this.#dropRefusal(host);
     if (state.mark !== undefined) this.#options.marks?.check(host, state.mark);
     let entry = this.#entries.get(host);
     if (!entry) {
@@ -315,6 +344,7 @@ export class AgentServer implements Agents {
 
   /** Closes a host's connection and forgets it, after its Host object was deleted. */
   forget(host: string): void {
+    this.#dropRefusal(host);
     const entry = this.#entries.get(host);
     if (!entry) return;
     this.#entries.delete(host);
@@ -341,6 +371,7 @@ export class AgentServer implements Agents {
   async close(): Promise<void> {
     this.#closed = true;
     this.#stopPings();
+    for (const host of this.#refusals.keys()) this.#dropRefusal(host);
     for (const detach of this.#detach) detach();
     for (const link of this.#links.keys()) link.end(CLOSE.shutdown, 'control plane shutting down');
     this.#links.clear();

@@ -5,10 +5,11 @@ import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { hash } from '../base/rng.ts';
 import type { Millis } from '../base/units.ts';
+import { isAgentTooOld, OLDEST_AGENT } from '../protocol/agentVersion.ts';
 import { object, text } from '../protocol/schema.ts';
 import type { AgentChange } from './agents.ts';
 import { readOperationFacts } from './facts.ts';
-import { CLOSE, PING_GROUPS, PINGS_MISSED, PROTOCOL_VERSION } from './limits.ts';
+import { CLOSE, PING_GROUPS, PINGS_MISSED, PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from './limits.ts';
 import {
   type AgentMessage,
   decodeMessage,
@@ -28,6 +29,8 @@ export interface LinkOptions {
   readonly controlPlane: string;
   /** Called on the first message; this becomes the host's active connection. */
   readonly hello: (state: FullState) => readonly AgentChange[];
+  /** Called in place of `hello` if the agent is too old. */
+  readonly refused: (agentVersion: string) => void;
   /** Null once a newer connection has replaced this one. */
   readonly entry: () => HostEntry<AgentLink> | null;
   readonly changed: (changes: readonly AgentChange[]) => void;
@@ -127,9 +130,21 @@ export class AgentLink {
 
   #greet(message: Hello): void {
     const { host, controlPlane, changed, hello, log } = this.#options;
-    if (message.v !== PROTOCOL_VERSION)
-      throw protocolError(`the protocol version is not ${PROTOCOL_VERSION}`);
+    if (message.v !== PROTOCOL_VERSION && message.v !== PREVIOUS_PROTOCOL_VERSION)
+      throw protocolError(
+        `protocol version ${message.v} is unknown; upgrade the control plane before its agents`,
+      );
     if (message.host.name !== host) throw protocolError('host.name does not match the certificate');
+    // The rest of an old agent's hello may not be valid any more.
+    const agentVersion = decode(text, message.host.agentVersion, 'host.agentVersion');
+    if (isAgentTooOld(agentVersion)) {
+      this.#options.refused(agentVersion);
+      this.end(
+        CLOSE.refused,
+        `this agent is older than ${OLDEST_AGENT}; upgrade it, its members keep running`,
+      );
+      return;
+    }
     const state = readHello(message);
     this.#cancelHello();
     this.#greeted = true;

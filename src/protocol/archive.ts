@@ -36,7 +36,7 @@ export const archiveFacts = object({
 });
 export type ArchiveFacts = z.output<typeof archiveFacts>;
 
-/** A list of archives, as goals and facts hold it. Agents of 0.4.0 know only the first field, and those of 0.5.0 the first two. */
+/** A list of archives, as goals and facts hold it. */
 export interface ArchiveFields<Archive> {
   readonly archive?: Archive;
   readonly previousArchive?: Archive;

@@ -83,7 +83,7 @@ const backupJobReport = object({
   settings: clusterSettings.exactOptional(),
   /** Of a running snapshot. */
   progress: snapshotProgress.exactOptional(),
-  /** Of a failed restore. Absent for agents before 0.5.0. */
+  /** Of a failed restore. Absent in the stored results of releases before 0.5.0. */
   cause: restoreCauseSchema.exactOptional(),
 });
 export type BackupJobReport = z.output<typeof backupJobReport>;
@@ -98,12 +98,12 @@ export const backupFacts = object({
   unmounted: list(text).exactOptional(),
   /** This member's latest jobs, oldest first. */
   requests: list(backupJobReport),
-  /** A collection is being resharded or moved. The config servers' primary reports it. Agents before 0.5.0 omit it if they have an `inventory`. */
+  /** A collection is being resharded or moved. The config servers' primary reports it. */
   resharding: flag.exactOptional(),
   archive: archiveFacts.exactOptional(),
   previousArchive: archiveFacts.exactOptional(),
   moreArchives: list(archiveFacts).exactOptional(),
-  /** Of a primary with an archive. Absent for older agents. */
+  /** Of a primary with an archive. */
   comparison: comparisonFacts.exactOptional(),
   ...pbmFactsFields,
 });

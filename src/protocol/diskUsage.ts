@@ -21,9 +21,9 @@ export const diskUsage = z.object({
   otherBytes: number,
   /** The largest first, each with its indexes. Empty if the member does not answer. */
   collections: list(collectionSpace, LARGEST_COLLECTIONS),
-  /** The part of `workBytes` that the logs take. Absent for older agents. */
+  /** The part of `workBytes` that the logs take. */
   logBytes: number.exactOptional(),
-  /** The largest preserved directories on this file system. They are a part of `otherBytes`. Absent for older agents. */
+  /** The largest preserved directories on this file system. They are a part of `otherBytes`. */
   preserved: list(z.object({ path: text, bytes: number, at: number }), LARGEST_COLLECTIONS).exactOptional(),
 });
 export type DiskUsage = Readonly<z.output<typeof diskUsage>>;

@@ -30,7 +30,7 @@ export const inspectRequest = object({
   /** With `status` or `details`, each adds the members' field of its name. */
   oplog: flag.exactOptional(),
   directClients: flag.exactOptional(),
-  /** With `connection`: reports every host, with its settings in effect. An older agent ignores it. */
+  /** With `connection`: reports every host, with its settings in effect. */
   settings: flag.exactOptional(),
 });
 export type InspectRequest = z.output<typeof inspectRequest>;
@@ -56,11 +56,10 @@ export interface SetDetails {
   readonly tlsMode: TlsMode;
   /** The size on disk, without the oplog. */
   readonly dataBytes: Bytes;
-  /** Absent for older agents. */
   readonly collation?: CollationUse;
   /** For each mechanism that some user has no alternative to, one such user. */
   readonly requiredModes: readonly { readonly mode: AuthMode; readonly user: string }[];
-  /** Absent for older agents, and if they could not be read in time. */
+  /** Absent if they could not be read in time. */
   readonly settings?: EffectiveSettings;
 }
 

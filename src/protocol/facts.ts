@@ -56,11 +56,11 @@ const processFacts = union('kind', {
     message: text,
     /** The Belay error code, if the agent did not start the process. */
     code: text.exactOptional(),
-    /** The process blamed its disk. Absent for older agents. */
+    /** The process blamed its disk. */
     diskFull: z.literal(true).exactOptional(),
-    /** The kernel killed it for lack of memory. Absent for older agents. */
+    /** The kernel killed it for lack of memory. */
     outOfMemory: z.literal(true).exactOptional(),
-    /** It found its data files damaged. Absent for older agents. */
+    /** It found its data files damaged. */
     dataDamaged: z.literal(true).exactOptional(),
     /** Its data has a collation of another ICU version. Set on receipt. */
     otherCollation: unchecked<true>(),
@@ -94,7 +94,7 @@ const peerFacts = object({
   message: text.nullable(),
   /** Why heartbeats fail, if waiting does not help. Set on receipt, and only in an external replica set. */
   misconfigured: unchecked<'name' | 'security'>(),
-  /** The election term of the peer's last applied write. Absent if unknown, and for older agents. */
+  /** The election term of the peer's last applied write. Absent if unknown. */
   appliedTerm: number.exactOptional(),
 });
 export type PeerFacts = z.output<typeof peerFacts>;
@@ -131,7 +131,7 @@ const indexBuild = object({
   /** Only the primary knows the database; a secondary reports the collection's name alone. */
   namespace: text,
   indexes: list(text),
-  /** The member has scanned the collection, and only applies the latest writes. Absent for older agents. */
+  /** The member has scanned the collection, and only applies the latest writes. */
   draining: flag.exactOptional(),
 });
 export type IndexBuild = z.output<typeof indexBuild>;
@@ -164,7 +164,7 @@ export interface RouterFacts {
   readonly balancer: 'full' | 'off' | null;
   /** A migration is in progress. A stopped balancer still finishes it. */
   readonly balancing: boolean;
-  /** The AutoMerger setting. Absent if it was never set, and for older agents. */
+  /** The AutoMerger setting. Absent if it was never set. */
   readonly autoMerge?: boolean;
 }
 
@@ -201,7 +201,7 @@ export const databaseFacts = union('kind', {
     primary: text.nullable(),
     peers: list(peerFacts, 50),
     config: replSetConfig.nullable(),
-    /** Absent for older agents and before authentication. */
+    /** Absent before authentication. */
     replication: replicationFacts.exactOptional(),
     /** Initial sync progress in percent while it runs. */
     initialSyncPercent: number.nullable(),
@@ -209,13 +209,13 @@ export const databaseFacts = union('kind', {
     authenticated: flag.nullable(),
     /** Whether users exist on this member (the localhost exception is closed); null when unknown. */
     usersExist: flag.nullable(),
-    /** As the process reports it. Absent for older agents and before authentication. */
+    /** As the process reports it. Absent before authentication. */
     clusterAuthMode: text.exactOptional(),
-    /** Absent if there are none, and for older agents. */
+    /** Absent if there are none. */
     indexBuilds: list(indexBuild).exactOptional(),
     /** Time of the last applied write. Reported only while there is no primary, because every write changes it. */
     lastAppliedAt: unchecked<number>(),
-    /** The election term of the last applied write. Absent for older agents. */
+    /** The election term of the last applied write. */
     appliedTerm: number.exactOptional(),
     /** The oplog has no entry before this time. Read on a primary, and rounded down so that it seldom changes. */
     oplogStart: number.exactOptional(),
@@ -249,7 +249,7 @@ const crashFacts = object({
   osError: object({ code: text, message: text }).exactOptional(),
   /** The limit that ended it. A newer agent may send an unknown name. */
   limit: text.exactOptional(),
-  /** The kernel killed it for lack of memory. Absent for older agents. */
+  /** The kernel killed it for lack of memory. */
   outOfMemory: z.literal(true).exactOptional(),
 });
 export type CrashFacts = z.output<typeof crashFacts>;
@@ -313,10 +313,7 @@ export const memberFacts = object({
   database: databaseFacts.nullable(),
   certificate: object({ notAfter: number, fingerprint: text }).nullable(),
   volume: volumeFacts.nullable(),
-  /**
-   * The newest release series (`8.0`) that has served this volume's data; null if none has. Absent for older agents,
-   * which means unknown.
-   */
+  /** The newest release series (`8.0`) that has served this volume's data; null if none has. Absent for a predicted member. */
   newestRun: text.nullable().exactOptional(),
   /** The binary and config on the agent's disk, for a control plane restored from a backup. */
   assigned: object({
@@ -327,36 +324,32 @@ export const memberFacts = object({
     cacheGb: number,
     restartToken: text.nullable(),
   }).exactOptional(),
-  /** Changes whenever the agent may have lost jobs: at its start, and with the member's data directory. Absent for older agents. */
-  incarnation: text.exactOptional(),
+  /** Changes whenever the agent may have lost jobs: at its start, and with the member's data directory. */
+  incarnation: text,
   /** As in `HostFacts`. */
-  features: list(text).exactOptional(),
+  features: list(text),
   /** As in `HostFacts`. */
   simulated: flag.exactOptional(),
   /** Absent if it is unknown. */
   memory: memoryFacts.exactOptional(),
   /** `buildInfo.debug` of the running process. */
   debugBuild: flag.exactOptional(),
-  /** Superseded by `features`. */
-  commands: list(text).exactOptional(),
   /** How the previous process ended, if it was killed. */
   killed: killFacts.exactOptional(),
-  /** The last crash, until the agent stops a later process. Absent for older agents. */
+  /** The last crash, until the agent stops a later process. */
   crash: crashFacts.exactOptional(),
   /** When the agent began to start a member that had shut down cleanly with its container. Absent once it is primary. */
   resumingSince: number.exactOptional(),
-  /** Absent if there are none, and for older agents. */
+  /** Absent if there are none. */
   limits: list(limitFacts, 50).exactOptional(),
   /** The process runs, but refuses new clients. `limit` names an entry of `limits`. */
   refusing: object({ limit: text.exactOptional() }).exactOptional(),
-  /** Present while a mongod that does not serve clients is making progress. Absent for older agents. */
+  /** Present while a mongod that does not serve clients is making progress. */
   work: workFacts.exactOptional(),
   backup: backupFacts.exactOptional(),
-  /** Absent for older agents, which cannot restore snapshots. */
   recoveries: list(recoveryReport).exactOptional(),
-  /** Absent for older agents, which cannot switch data directories. */
   data: dataFacts.exactOptional(),
-  /** Of the data directory in use. Absent if there are none, and for older agents. */
+  /** Of the data directory in use. Absent if there are none. */
   damagedFiles: list(damagedFile, MAX_DAMAGED_FILES).exactOptional(),
   expiry: expiryFacts.exactOptional(),
   /** Present while the agent has the job of a migration. */
@@ -366,9 +359,9 @@ export const memberFacts = object({
   exposure: exposureFacts.exactOptional(),
   /** Absent in pods, on Zerops, and without the feature `hostAddress`. */
   listening: listeningFacts.exactOptional(),
-  /** Absent if there is none, and for older agents. */
+  /** Absent if there is none. */
   stuckWork: stuckWorkFacts.exactOptional(),
-  /** Spec fields in effect on the running process. Absent for older agents, which cannot resize an oplog either. */
+  /** Spec fields in effect on the running process. An earlier release may have started it. */
   enforced: object({
     authenticationModes: flag,
     resourceLimits: flag,
@@ -436,12 +429,11 @@ export const hostFacts = object({
   publicAddresses: list(text).exactOptional(),
   agentVersion: text,
   /** Read it with `supports`. A newer agent may list unknown names. */
-  features: list(text).exactOptional(),
+  features: list(text),
   /** The host runs the simulator in place of MongoDB, so it has no backups. */
   simulated: flag.exactOptional(),
   os: text,
-  /** Absent for older agents. */
-  architecture: text.exactOptional(),
+  architecture: text,
   /** The release that the agent last used. */
   resticVersion: text.exactOptional(),
   cpus: number,
@@ -452,9 +444,7 @@ export const hostFacts = object({
   fingerprint: text.nullable(),
   /** Executables found: product to versions, `mongod: ['8.0.32-14']`. */
   executables: record(list(text)),
-  /** Absent for older agents, which know no backup or storage commands. */
-  backups: z.enum(['supported', 'simulated']).exactOptional(),
-  /** By installed version of mongod: the major version of its ICU library, or 0. Absent for older agents. */
+  /** By installed version of mongod: the major version of its ICU library, or 0. */
   icu: record(number).exactOptional(),
   /** The versions that are installed from conda-forge, and the missing ones that it offers. */
   conda: list(text).exactOptional(),
@@ -462,12 +452,8 @@ export const hostFacts = object({
   alsoFromVendor: list(text).exactOptional(),
   /** Versions that were downloaded and do not run here. */
   unusable: list(text).exactOptional(),
-  /** The agent knows `BackupGoal.storagePaths`. */
-  confinesPbm: flag.exactOptional(),
-  /** The agent takes, lists and deletes snapshots. */
-  snapshots: flag.exactOptional(),
   warnings: list(hostWarning).exactOptional(),
-  /** `service` for Belay's systemd unit, `container`, or `command`. Absent for older agents, like the next two fields. */
+  /** `service` for Belay's systemd unit, `container`, or `command`. */
   startedBy: text.exactOptional(),
   /** The mount points of network file systems. */
   networkMounts: list(text).exactOptional(),
@@ -475,12 +461,12 @@ export const hostFacts = object({
   wantedSysctls: list(text.regex(/^[\w.]+=\d+$/)).exactOptional(),
   /** The member on this port gets a cache that follows the memory of the agent's container. */
   sizedPort: number.exactOptional(),
-  /** Absent if there are none, and for older agents. */
+  /** Absent if there are none. */
   preserved: list(preservedFiles, MAX_PRESERVED).exactOptional(),
-  /** Exact versions its install sources offer. Null until the first probe ends; absent for older agents. */
+  /** Exact versions its install sources offer. Null until the first probe ends. */
   installable: list(text).nullable().exactOptional(),
   labels: record(text),
-  /** The agent's certificate and CA bundle. Absent for older agents. */
+  /** The agent's certificate and CA bundle. */
   identity: hostIdentity.exactOptional(),
 });
 export type HostFacts = z.output<typeof hostFacts>;

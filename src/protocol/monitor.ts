@@ -80,7 +80,7 @@ export type MonitorQuery = z.output<typeof monitorQuery>;
 /** Null if unknown. */
 const measured = number.nullable();
 
-/** Older agents leave it out. */
+/** The samples that an earlier release has stored lack it. */
 const optional = measured.default(null);
 
 const sample = z.object({
@@ -124,10 +124,10 @@ const statistics = z.object({
   connections: measured,
   oplogSeconds: measured,
   oplogUsedRatio: measured,
-  /** Of the last sample. Older agents leave these two out. */
+  /** Of the last sample. */
   operationsPerSecond: measured.optional(),
   dataBytes: measured.optional(),
-  /** By the names in `SERVER_METRICS`. Older agents leave it out. */
+  /** By the names in `SERVER_METRICS`. */
   server: z.partialRecord(text, number).optional(),
 });
 export type MemberStatistics = Readonly<z.output<typeof statistics>>;

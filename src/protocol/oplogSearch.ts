@@ -52,7 +52,7 @@ export const searchResult = object({
   /** `since` plus the length of what it has read, which need not be the oldest part. */
   reached: number,
   writes: list(foundWrite, MAX_FOUND_WRITES),
-  /** The writes of sweeps that are too few for a burst. Agents before 0.6.0 find none. */
+  /** The writes of sweeps that are too few for a burst. */
   smallWrites: list(foundWrite, MAX_FOUND_WRITES).exactOptional(),
   /** The matching writes that `all` and `limit` leave out. */
   omitted: number,

@@ -59,7 +59,9 @@ const slowQuery = z.object({
   trend: z
     .array(z.object({ count: number, totalMillis: number }))
     .optional()
-    .describe('One entry for each hour from the start of the period. Absent if an agent is too old.'),
+    .describe(
+      'One entry for each hour from the start of the period. Absent if the period has totals from a release that kept no hours.',
+    ),
   suggestions: z.array(text).describe('mongosh commands that give the query an index.'),
   indexes: z.array(suggestedIndex).optional().describe('The index of each suggestion.'),
   estimate: z

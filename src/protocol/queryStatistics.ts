@@ -54,7 +54,7 @@ const slowShape = z.object({
   query: queryShape,
   latest: execution,
   totals: queryTotals,
-  /** Older agents leave out these. */
+  /** The totals that an earlier release has stored lack these. */
   hours: list(z.object({ at: number, count: number, totalMillis: number })).optional(),
   apps: list(text).optional(),
   plans: list(planTotals).optional(),
@@ -103,7 +103,7 @@ const index = z.object({
   building: flag,
   accesses: number,
   since: number,
-  /** Absent for a unique or TTL index, in an answer about some collections, and from older agents. */
+  /** Absent for a unique or TTL index, and in an answer about some collections. */
   history: z
     .object({
       /** Every use since this time has been counted. */

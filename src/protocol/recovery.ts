@@ -258,7 +258,7 @@ export const recoveryReport = object({
   doneBytes: number,
   totalBytes: number,
   fault: recoveryFault.exactOptional(),
-  /** Of a failure. Absent for agents before 0.5.0. */
+  /** Of a failure. Absent in the stored results of releases before 0.5.0. */
   cause: restoreCauseSchema.exactOptional(),
   /** It gave up to leave the member enough memory. */
   outOfMemory: flag.exactOptional(),
@@ -267,7 +267,7 @@ export const recoveryReport = object({
   download: snapshotDownload.exactOptional(),
   /** Identifies the last oplog entry in the result. It is equal on members with equal data. */
   position: text.exactOptional(),
-  /** Absent for agents before 0.5.0, which read all files. */
+  /** Absent in the stored results of releases before 0.5.0, which read all files. */
   oplogFile: object({ skippedBytes: number, reason: text.exactOptional() }).exactOptional(),
   /** How the result differs from the source, such as an index that was still being built. */
   warnings: list(text).exactOptional(),

@@ -39,7 +39,7 @@ export const drainFacts = object({
   /** `23:00 to 06:00`, in the time zone of the config servers. */
   balancerWindow: text.exactOptional(),
   lastMigrationAt: time.exactOptional(),
-  /** Both are looked for only on shards that do not drain yet. Absent for older agents. */
+  /** Both are looked for only on shards that do not drain yet. */
   missingIndexes: list(indexDifference).exactOptional(),
   withoutShardKeyIndex: list(text).exactOptional(),
   /** A remaining shard has yet to delete its old copy of a range that must move. */

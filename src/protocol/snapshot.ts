@@ -46,7 +46,7 @@ export function spaceObstacle(volume: CloneVolume): string | null {
 /** How a member's files were copied. Absent in the snapshots of earlier releases, which took two passes. */
 const methodFields = {
   method: z.enum(['reflink', 'twoPass']).exactOptional(),
-  /** Takes the place of `method`, where an agent before 0.7.0 would refuse a third value. */
+  /** Takes the place of `method`, whose values were fixed before online snapshots existed. */
   online: flag.exactOptional(),
   /** Why the method is `twoPass`. */
   methodReason: text.exactOptional(),

@@ -15,7 +15,6 @@ import { BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { HostOperation, Precondition } from '../../src/channel/agents.ts';
 import { FenceGate } from '../../src/channel/fence.ts';
-import { withImpliedFeatures } from '../../src/channel/released/reports.ts';
 import { LAG_CONFIRM } from '../../src/driver/lag.ts';
 import type { Fence } from '../../src/engine/store.ts';
 import { seriesOf } from '../../src/model/index.ts';
@@ -366,7 +365,8 @@ export class Agent {
     const run = this.#machine.runs.get(serviceId) ?? null;
     const { facts: process, configVersion, configError } = supervisor;
     const silent: DatabaseFacts = { kind: 'unreachable', message: 'its port does not answer yet' };
-    return withImpliedFeatures({
+    return {
+      features: [],
       serviceId,
       configVersion,
       configError,
@@ -379,7 +379,7 @@ export class Agent {
       newestRun: this.#volumeOf({ serviceId })?.newestRun ?? null,
       incarnation: this.session,
       ...(backups && { ...backups.facts, ...seeds.facts }),
-    });
+    };
   }
 
   #changed(serviceId: string): void {

@@ -1,10 +1,12 @@
 /** One host: its disk, its processes and its agent. */
+
 import type { ServiceRecord, VolumeRecord } from '../../src/agent/core/host/inventory.ts';
 import type { RunRecord } from '../../src/agent/core/process/supervisor.ts';
 import type { Entry } from '../../src/agent/features/hostOperations/operationJournal.ts';
 import { BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import { GIB } from '../../src/base/units.ts';
+import { OLDEST_AGENT } from '../../src/protocol/agentVersion.ts';
 import type { HostFacts, MemberFacts } from '../../src/protocol/facts.ts';
 import type { MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
 import { Agent } from './agent.ts';
@@ -106,7 +108,9 @@ export class Machine {
     return {
       name: this.name,
       address: this.address,
-      agentVersion: '0',
+      agentVersion: OLDEST_AGENT,
+      features: [],
+      architecture: 'x86_64',
       os: 'linux',
       cpus: 8,
       // Memory is not simulated.

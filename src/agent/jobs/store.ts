@@ -4,7 +4,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { makeFolder, PRIVATE, readJson, removeQuietly, type Synced, writeJson } from '../../system/files.ts';
 
-/** The files of one family of jobs. Released agents have written them, so their names and contents are fixed. */
+/** The files of one family of jobs. Earlier releases have written them, so their names and contents are fixed. */
 export interface JobFormat<Entry> {
   readonly idOf: (entry: Entry) => string;
   /** Returns the name without `.json`. */

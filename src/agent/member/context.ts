@@ -1,9 +1,9 @@
 /** What the parts of one member know of their host and of each other. */
+
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { ResticBuild } from '../../install/restic.ts';
-import type { DatabaseFacts } from '../../protocol/facts.ts';
-import type { Feature } from '../../protocol/features.ts';
+import type { DatabaseFacts, MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { WorkGroup } from '../../system/work.ts';
 import type { SizedMember } from '../core/config/containerMemory.ts';
@@ -24,7 +24,7 @@ export interface MemberOptions {
   /** Installs this version if it is missing, and returns the path of its mongod. */
   readonly installMongod: (version: string) => Promise<string>;
   readonly restic: () => Promise<ResticBuild>;
-  readonly features: readonly Feature[];
+  readonly abilities: Pick<MemberFacts, 'features' | 'simulated'>;
   /** The agent's `--bind-ip`, or null. */
   readonly bindIp: readonly string[] | null;
   /** The member has a pod or runtime to itself, whose platform decides who reaches it. */

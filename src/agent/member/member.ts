@@ -158,7 +158,7 @@ export class Member {
       ...this.monitoring.facts,
       newestRun: this.#identity.newestRun,
       incarnation: this.#incarnation,
-      features: this.#context.features,
+      ...this.#context.abilities,
       ...this.#goal.facts,
       ...this.#addresses.facts,
       ...backups.facts,

@@ -44,7 +44,7 @@ describe('what is asked of a database', () => {
     expect(deployed.slice(3)).toEqual([{}]);
   });
 
-  test('S1 S5 a reconfiguration is known by the term its server gave it; an older agent does not say', async () => {
+  test('S1 S5 a reconfiguration is known by the term its server gave it, if it gave one', async () => {
     let answer = {};
     const { run } = await scene(() => ({ kind: 'done', result: answer }));
     const config = { _id: 'orders', version: 2, term: 1, members: [] };

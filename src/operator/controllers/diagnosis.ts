@@ -12,8 +12,7 @@ import type { Scope } from './scope.ts';
 
 export function copyDiagnosis(scope: Scope, { belay }: Goal): void {
   const fields = {
-    // An earlier control plane reports drills only to `provideScratch`.
-    ...copiedFields({ drills: scope.status['drills'], ...belay }),
+    ...copiedFields(belay),
     adoption: adoptionStatus(scope.resource, belay?.adoption),
     health: belay?.health,
     conditions: belay?.conditions,

@@ -37,7 +37,6 @@ export async function provideScratch(scope: Scope, project: Project, source: Res
   try {
     const drills = await project.belay('GET belay/drillStatus').catch(ignoreNotFound);
     const drill = drills?.active;
-    if (isSource) scope.status['drills'] = drills?.summary;
     if (existing === undefined) {
       if (drill?.status?.stage !== 'Creating') return;
       const selectors = {

@@ -141,11 +141,7 @@ export class CaRotation {
     for (const { metadata } of await listAll(store, 'Host')) {
       const report = agents.host(metadata.name);
       const identity = report?.connected ? report.facts.identity : undefined;
-      const why = !report?.connected
-        ? ' (not connected)'
-        : identity === undefined
-          ? ' (its agent is too old)'
-          : '';
+      const why = report?.connected ? '' : ' (not connected)';
       const name = `host ${metadata.name}${why}`;
       holders.push({ name, trust: identity?.trust ?? null, issuer: identity?.issuer ?? null });
     }

@@ -62,7 +62,7 @@ export async function backupProblems(
     key?.kind === 'MongoDB' && isMap(spec['backup']) && booleanAt(spec, 'backup', 'enabled') !== false;
   if (key === null || !(enables || key.kind === 'Backup' || key.kind === 'BackupStorage')) return [];
   const hosts = agents.hosts();
-  if (hosts.length > 0 && hosts.every(({ facts }) => facts.backups === 'simulated'))
+  if (hosts.length > 0 && hosts.every(({ facts }) => facts.simulated))
     return [
       {
         path: enables ? 'spec.backup' : 'kind',

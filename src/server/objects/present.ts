@@ -8,6 +8,7 @@ import type { StoredEvent, StoredObject } from '../../engine/store.ts';
 import { topologyStatus } from '../../maintenance/availability/index.ts';
 import type { Holder } from '../../maintenance/service/ports.ts';
 import { API_VERSION } from '../../model/index.ts';
+import { AGENT_TOO_OLD, tooOldAgent } from '../../protocol/agentVersion.ts';
 import { agentKeysOf } from '../auth/hostKeys.ts';
 
 export function presentObject<Stored extends StoredObject>(object: Stored): ApiObject<Stored['kind']> {
@@ -75,11 +76,17 @@ export function presentHost(
   report: HostReport | null,
   members: readonly string[],
   held: Holder | null,
+  refusedVersion: string | undefined,
 ): ApiObject {
   const base = presentObject(object);
   const until = held?.until == null ? {} : { until: new Date(held.until).toISOString() };
   const maintenance = held === null ? {} : { maintenance: { task: held.task, owner: held.owner, ...until } };
   const known = { members, agentKeys: agentKeysOf(object), ...maintenance };
+  if (refusedVersion !== undefined) {
+    const finding = { code: AGENT_TOO_OLD, ...tooOldAgent(object.metadata.name, refusedVersion) };
+    const refusal = { agentVersion: refusedVersion, message: finding.message, findings: [finding] };
+    return { ...base, status: { phase: 'Degraded', connected: false, ...refusal, ...known } };
+  }
   if (report === null) {
     const message = 'its agent has not connected since this control plane started';
     return { ...base, status: { phase: 'Pending', connected: false, message, ...known } };

@@ -3,9 +3,8 @@ import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
-import { installRelease } from '../../support/release.ts';
 import { backUp, contents, insert, ONE_MEMBER, startWithDisk, untilRestore } from '../../support/restores.ts';
-import { BELAY, type Stack } from '../../support/stack.ts';
+import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
 let staging: Database;
@@ -28,12 +27,10 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-test("a selective restore by the CLI of 0.2.0 puts its safety backup on the source's storage, and is undone", async () => {
-  stack.executable = await installRelease('0.2.0');
+test("a selective restore puts its safety backup on the source's storage, and is undone", async () => {
   await stack.run(
     ...'restore create staging --backup nightly --collection shop.orders --name refresh --yes'.split(' '),
   );
-  stack.executable = BELAY;
   expect(await untilRestore(stack, 'refresh')).toHaveProperty('undoUntil');
   expect(await contents(staging)).toEqual({ 'shop.orders': [1, 2] });
   expect(ownBackups()).toHaveLength(1);

@@ -2,6 +2,7 @@
 
 import type { Log } from '../../../src/base/log.ts';
 import { secret } from '../../../src/base/secret.ts';
+import { OLDEST_AGENT } from '../../../src/protocol/agentVersion.ts';
 import type { HostFacts, MemberFacts } from '../../../src/protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../src/protocol/goalConfig.ts';
 
@@ -10,7 +11,9 @@ export const quiet: Log = { debug() {}, info() {}, warn() {}, error() {} };
 export const hostFacts = (name: string, change: Partial<HostFacts> = {}): HostFacts => ({
   name,
   address: `${name}.test`,
-  agentVersion: '0.1.0',
+  agentVersion: OLDEST_AGENT,
+  features: [],
+  architecture: 'x86_64',
   os: 'Linux',
   cpus: 2,
   memoryBytes: 1024,
@@ -24,6 +27,8 @@ export const hostFacts = (name: string, change: Partial<HostFacts> = {}): HostFa
 
 export const memberFacts = (serviceId: string, change: Partial<MemberFacts> = {}): MemberFacts => ({
   serviceId,
+  incarnation: 'first',
+  features: [],
   configVersion: 1,
   configError: null,
   process: { kind: 'absent' },

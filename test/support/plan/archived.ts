@@ -15,7 +15,6 @@ export class Archived extends BackupFixture {
     super({ pitr: true, continuous: { window: DAY, interval: 10 * SECOND } });
     this.storage = { encrypted: true, passwordRevision: '1' };
     this.otherStorages = { second: {}, third: {} };
-    this.features = [...this.features, 'snapshots', 'oplogArchive', 'previousArchive', 'moreArchives'];
     this.wait();
     this.snapshot('main');
   }

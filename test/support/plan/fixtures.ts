@@ -22,6 +22,7 @@ import type {
   OwnerMarker,
   ServiceFacts,
 } from '../../../src/protocol/facts.ts';
+import { FEATURES } from '../../../src/protocol/features.ts';
 
 export const desired = (change: Partial<Desired> = {}, members = 3): Desired => ({
   uid: '11111111-2222-3333-4444-555555555555',
@@ -139,7 +140,8 @@ export const facts = (
   serviceId: member.serviceId ?? '',
   configVersion: 1,
   configError: null,
-  features: ['hostAddress'],
+  incarnation: 'first',
+  features: FEATURES,
   process: { kind: 'running', pid: 1, since: -DAY, adopted: false },
   database: { ...blank, ...database },
   certificate: null,

@@ -25,7 +25,6 @@ export class Proving extends Archived {
 
   constructor() {
     super();
-    this.features = [...this.features, 'proofs'];
     this.backups = [];
     this.snapshot('main');
   }

@@ -35,7 +35,6 @@ export class RehearsalFixture extends BackupFixture {
     };
     this.observed = { members: this.scene().observed.members, rehearsals: [this.request] };
     this.facts(ALL, {
-      features: ['rehearsals'],
       recoveries: [],
       volume: { id: 'v', totalBytes: 9 * GIB, freeBytes: 5 * GIB },
     });

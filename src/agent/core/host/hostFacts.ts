@@ -17,7 +17,10 @@ export interface HostFactsOptions {
 }
 
 /** Reads the machine's facts; what was told before keeps small changes of free space from being told again. */
-export function readHostFacts(options: HostFactsOptions, told: HostFacts | null): HostFacts {
+export function readHostFacts(
+  options: HostFactsOptions,
+  told: HostFacts | null,
+): Omit<HostFacts, 'features'> {
   const before = told && { totalBytes: told.diskTotalBytes, freeBytes: told.diskFreeBytes };
   const space = steadySpace(before, readSpace(options.dataDir));
   return {

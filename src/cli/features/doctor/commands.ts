@@ -13,7 +13,7 @@ import { fixLines, resultLine } from '../../core/display/findings.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { switchedOff, tasksOf } from '../maintenance/commands.ts';
 import { inMaintenance } from '../maintenance/display.ts';
-import { databaseFindings, hostFindings, taskFindings, updateFindings } from './findings.ts';
+import { databaseFindings, hostFindings, isRefusal, taskFindings, updateFindings } from './findings.ts';
 
 /** `belay doctor`. It changes nothing, and exits with 1 if it finds a problem. */
 export async function doctor(context: Context, binDir: string | undefined): Promise<void> {
@@ -111,7 +111,9 @@ async function server(context: Context): Promise<readonly Finding[]> {
   try {
     const hosts = await context.client.call('GET hosts');
     const disconnected = hosts.items
-      .filter((h) => h.spec.lost !== true && h.status?.connected !== true)
+      .filter(
+        (h) => h.spec.lost !== true && h.status?.connected !== true && !h.status?.findings?.some(isRefusal),
+      )
       .map((h) => h.metadata.name);
     const findings: Finding[] = [
       passed('control plane', `${reachable}, ${formatCount(hosts.items.length, 'host')}`),

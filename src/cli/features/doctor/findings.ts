@@ -7,6 +7,7 @@ import { blocker, type Finding, passed, warning } from '../../../base/findings.t
 import { formatDuration, formatList, HOUR, type Millis } from '../../../base/units.ts';
 import { needsAttention, nextSteps, nextStepText, summarize } from '../../../model/display/summary.ts';
 import { manualUpdate } from '../../../model/kinds/patches.ts';
+import { AGENT_TOO_OLD } from '../../../protocol/agentVersion.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { inLine } from '../../core/output.ts';
 import { actionNames, namesText, staleText, waiting } from '../maintenance/display.ts';
@@ -61,14 +62,20 @@ const overdueOf = (task: TaskRow, now: Millis): TaskRow['groups'][number] =>
 const ageOf = ({ createTime }: TaskRow, now: Millis): Millis =>
   createTime === null ? 0 : now - Date.parse(createTime);
 
-/** One finding for each distinct warning of the connected hosts. */
+/** Whether a Host's finding says that its agent is refused as too old. */
+export const isRefusal = ({ code }: { readonly code: string }): boolean => code === AGENT_TOO_OLD;
+
+/** One finding for each distinct warning of the connected hosts, and for each refused agent. */
 export function hostFindings({ items }: ApiList<ApiObject<'Host'>>): readonly Finding[] {
   const warnings = items.flatMap(({ metadata, status }) => {
     const { connected, findings = [] } = status ?? {};
-    return connected ? findings.map((each) => ({ ...each, host: metadata.name })) : [];
+    return findings
+      .filter((each) => connected || isRefusal(each))
+      .map((each) => ({ ...each, host: metadata.name }));
   });
   return [...Map.groupBy(warnings, ({ message }) => message).values()].map((same) => {
     const { code, message, fix } = same[0]!;
+    if (isRefusal({ code })) return blocker('agent', message, fix);
     const hosts = namesText(same.map(({ host }) => host));
     const about = code === 'StartupWarning' ? 'mongod' : 'host';
     return (code === 'PublicRoutes' ? blocker : warning)(about, `${hosts}: ${message}`, fix);

@@ -4,7 +4,6 @@ import { type CliRig, makeCli } from '../../../../test/support/cli/rig.ts';
 import { host, orders } from '../../../../test/support/server/rig.ts';
 import type { ProductionCheck, ProductionReport } from '../../../api/production.ts';
 import { GIB, MINUTE } from '../../../base/units.ts';
-import { FEATURES } from '../../../protocol/features.ts';
 
 let cli: CliRig;
 
@@ -35,7 +34,7 @@ const storage = (name: string, spec: object): object => ({
 beforeAll(async () => {
   cli = await makeCli(undefined, ['db1']);
   Object.assign(cli.api.fleet, { monitor: async () => cli.api.clock.now() });
-  setFacts({ memoryBytes: 8 * GIB, features: FEATURES, startedBy: 'command' });
+  setFacts({ memoryBytes: 8 * GIB, startedBy: 'command' });
   await apply(host('db1'));
   await apply(orders());
   await cli.api.clock.advance(2 * MINUTE);

@@ -12,7 +12,6 @@ import { type Informer, keyOf } from '../../../engine/informer.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
 import { SHIPPED_CATALOG } from '../../../model/mongodb/advisories.ts';
 import { type BuildCatalog, EMPTY_CATALOG } from '../../../model/mongodb/buildCatalog.ts';
-import { FEATURES } from '../../../protocol/features.ts';
 import { SCHEDULE_KEY } from '../../../server/features/state/schedule.ts';
 import { readText } from '../../../system/files.ts';
 import { tuneKernel } from '../setup/kernel.ts';
@@ -31,7 +30,7 @@ async function apply(body: unknown): Promise<void> {
 
 async function addHost(name: string, zone: string): Promise<void> {
   cli.api.fleet.addHost(name);
-  setFacts(name, { fingerprint: name, memoryBytes: 8 * GIB, features: FEATURES });
+  setFacts(name, { fingerprint: name, memoryBytes: 8 * GIB });
   await apply(host(name, { failureDomains: { zone } }));
 }
 

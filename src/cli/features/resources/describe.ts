@@ -23,6 +23,7 @@ import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbSt
 import { manualUpdate, patchedVersion } from '../../../model/kinds/patches.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
+import { AGENT_TOO_OLD } from '../../../protocol/agentVersion.ts';
 import { hasKind, locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
 import { type AnyStatus, lag, statusOf } from '../../core/display/status.ts';
@@ -422,7 +423,10 @@ function adviceLines(
 ): readonly string[] {
   const { namespace, name } = object.metadata;
   const advice = kind === 'MongoDB' ? [...remedyLines(object)] : [];
-  if (hasKind(object, 'Host') && !isHostLocked && object.status?.connected !== true)
+  const refusal =
+    hasKind(object, 'Host') && object.status?.findings?.find(({ code }) => code === AGENT_TOO_OLD);
+  if (refusal) advice.push(`  ${refusal.fix}`);
+  else if (hasKind(object, 'Host') && !isHostLocked && object.status?.connected !== true)
     advice.push(`  start the agent on the host, or create a join token:   belay host token ${name}`);
   if (kind === 'Operation' && status.finishedAt === undefined) {
     advice.push(`  wait:   ${belay(namespace, 'wait', 'operation', name)}`);

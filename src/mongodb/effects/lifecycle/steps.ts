@@ -53,7 +53,6 @@ export const LIFECYCLE_EFFECTS: EffectTable<
     const force = forcedBy !== undefined && ({ force: true } as const);
     const options = { config, maxTimeMillis: reconfigLimit(config), ...force };
     const reply = await runAs(work, via, 'clusterAdmin', { kind: 'reconfig', ...options });
-    // Older agents do not report the term.
     const term = reply.kind === 'done' ? reply.result['term'] : undefined;
     return { outcome: outcomeOf(reply, typeof term === 'number' ? { term } : {}) };
   },

@@ -64,7 +64,7 @@ export const REPORTED_WITHIN: Millis = 30 * SECOND;
 
 /**
  * Whether a connected agent lacks a job that is not in its report. That is certain if another incarnation has accepted the job. The time
- * decides only for a request without a reply, and for agents before 0.7.0.
+ * decides only for a request without a reply.
  */
 export function isLost(
   { acceptedBy }: { readonly acceptedBy?: string },

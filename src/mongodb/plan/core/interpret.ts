@@ -82,6 +82,8 @@ export function remoteView(
 ): MemberView {
   const facts: MemberFacts | null = answer && {
     serviceId: '',
+    incarnation: '',
+    features: [],
     configVersion: 0,
     configError: null,
     process: { kind: 'running', pid: 0, since: answer.startedAt, adopted: true },

@@ -69,7 +69,7 @@ test.each([
     'only a delayed member lacks it',
     seenByPrimary({ appliedTerm: 4 }, { votes: 0, secondaryDelaySecs: 3600 }),
   ],
-  ['an older agent reports no lag and no term', seenByPrimary({})],
+  ['its lag and its term are unknown', seenByPrimary({})],
 ])('a resume ends when %s', (_, observed) => {
   expect(inputAt(1_000, resuming, observed).state.resumingSince).toBeUndefined();
 });

@@ -155,8 +155,8 @@ function unknownSource(input: PlannerInput): readonly ProblemDraft[] {
   return [
     problem(
       'PatchHeld',
-      `automatic patches leave out ${formatList(unclear.slice(0, 3))}, because the hosts have different install sources, or an agent is too old to report them`,
-      editSpec('upgrade the agents and give them the same sources, or set spec.version', 'spec.version'),
+      `automatic patches leave out ${formatList(unclear.slice(0, 3))}, because the hosts have different install sources`,
+      editSpec('give the agents the same sources, or set spec.version', 'spec.version'),
     ),
   ];
 }

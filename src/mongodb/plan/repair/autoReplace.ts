@@ -29,7 +29,8 @@ const isCandidate = ({ state, desired }: PlannerInput, { member, observed }: Mem
   wantedMember(state, desired, member) !== null;
 
 /** Why the absence does not count. The timer restarts afterwards, so that the last host to return gets its full time. */
-function holdReason(input: PlannerInput, member: MemberState): string | null {
+function holdReason(input: PlannerInput, { member, observed }: MemberView): string | null {
+  if (observed?.refusedAgent !== undefined) return 'its host runs, with an agent that is too old';
   if (holderOf(input.observed, member.name) !== null) return 'it is in maintenance';
   // No peer confirms that a router is down, and clients would not find its replacement.
   if (isRouter(member)) return 'it is a router';
@@ -51,7 +52,7 @@ export function replaceAbsentMember(input: PlannerInput): State {
   let { state } = input;
   for (const view of input.all) {
     const { member } = view;
-    const absent = isCandidate(input, view) && holdReason(input, member) === null;
+    const absent = isCandidate(input, view) && holdReason(input, view) === null;
     const since = member.absentSince ?? now;
     state = withDamage(state, member, 'absentSince', absent ? since : undefined);
     const substitute =
@@ -66,7 +67,7 @@ export function autoReplaceNote(input: PlannerInput, view: MemberView): string {
   if (!isCandidate(input, view)) return '';
   const { member } = view;
   const hold =
-    holdReason(input, member) ?? (onSpareHost(input, member) === null ? 'there is no spare host' : null);
+    holdReason(input, view) ?? (onSpareHost(input, member) === null ? 'there is no spare host' : null);
   if (hold !== null) return `; it is not replaced automatically, because ${hold}`;
   return `; it will be replaced at ${formatMoment((member.absentSince ?? input.now) + (input.desired.autoReplaceMillis ?? 0))}`;
 }

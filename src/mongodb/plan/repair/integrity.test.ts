@@ -52,7 +52,6 @@ class Inspected extends Play {
       const facts = {
         ...seen.facts,
         data,
-        features: ['dataDirectories'],
         database: database?.kind === 'reachable' && database.initiated ? { ...database, ...terms } : database,
         ...(this.damaged.has(i) && { damagedFiles: [INDEX] }),
       };

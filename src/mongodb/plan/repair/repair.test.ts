@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { desired, host, ref, requested } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import { definedFields } from '../../../base/records.ts';
 import { DAY, MINUTE } from '../../../base/units.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import type { Step } from '../core/decisions.ts';
@@ -10,11 +11,14 @@ import { withMember } from '../core/state.ts';
 import type { Desired, Observed } from '../core/types.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
+import { hostRecovery } from '../status/advice/recovery.ts';
 import { disruptionsOf } from '../steps.ts';
 
 class Damaged extends Play {
   readonly reports = new Map<string, (facts: MemberFacts) => object>();
   readonly locked: string[] = [];
+  /** The version of the agents that do not report. */
+  refusedAgent: string | undefined;
 
   constructor(change: Partial<Desired> = {}, members = 3, hosts = members + 2) {
     super(desired(change, members));
@@ -31,7 +35,6 @@ class Damaged extends Play {
         facts: seen.facts && {
           ...seen.facts,
           data,
-          features: ['dataDirectories'],
           ...this.reports.get(seen.name)?.(seen.facts),
         },
       };
@@ -39,7 +42,11 @@ class Damaged extends Play {
     const isGone = (i: number) => this.lostHosts.has(this.state.members[i]?.host ?? '');
     return {
       ...observed,
-      members: members.map((seen, i) => (isGone(i) ? { ...seen, connected: false } : seen)),
+      members: members.map((seen, i) =>
+        isGone(i)
+          ? { ...seen, connected: false, ...definedFields({ refusedAgent: this.refusedAgent }) }
+          : seen,
+      ),
     };
   }
 
@@ -312,6 +319,18 @@ test('automatic replacement holds back while many hosts are unreachable, and the
   set.lose('db5', false);
   expect(set.steps(59)).toEqual([]);
   expect(set.steps(5)[0]).toBe('import orders-3');
+});
+
+test('a member whose agent is refused as too old is not replaced, and the status says what to do', () => {
+  const set = new Damaged({ autoReplaceMillis: MINUTE });
+  set.refusedAgent = '0.6.0';
+  set.lose('db2');
+  expect(set.steps(90)).toEqual([]);
+  const { desired, state, now } = set;
+  const observed = set.reading();
+  const input = { desired, state, observed, now, all: views(state, observed) };
+  const remedies = [{ description: expect.stringMatching(/^on db2, install .* belay setup agent/) }];
+  expect(hostRecovery(input, state.members[1]!)).toMatchObject(remedies);
 });
 
 test('automatic replacement never puts two members on one host', () => {

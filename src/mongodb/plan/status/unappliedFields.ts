@@ -3,7 +3,6 @@
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { requiresClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
 import { enforcedMechanisms } from '../../../model/mongodb/mechanisms.ts';
-import { pendingOplogSize, resizeObstacle } from '../changes/rollout/oplog.ts';
 import { goalHash } from '../core/configInputs.ts';
 import { type MemberView, runsAssignedConfig } from '../core/interpret.ts';
 import { type ProblemDraft, problem } from '../core/problems.ts';
@@ -26,9 +25,9 @@ export function unappliedFields(
 }
 
 const notEnforced = (field: string): ProblemDraft =>
-  problem('NotEnforced', `${field}: is not enforced on members that an older agent started`, {
+  problem('NotEnforced', `${field}: is not enforced on members that an earlier release started`, {
     action: 'RestartMembers',
-    description: 'upgrade the agents, then restart the members',
+    description: 'restart the members',
   });
 
 function warningsOf(desired: Desired, state: State, view: MemberView): readonly ProblemDraft[] {
@@ -56,10 +55,5 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     facts?.enforced?.clientCertificates !== true
   )
     warnings.push(notEnforced('spec.security.authentication.requireClientTLSAuthentication'));
-  const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(view);
-  if (obstacle !== null)
-    warnings.push(
-      problem('NotEnforced', `replication.oplogSizeMB: existing oplogs have not been resized; ${obstacle}`),
-    );
   return warnings;
 }

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import { CLUSTER_AUTH_MODES } from '../../../model/mongodb/clusterAuth.ts';
-import type { Feature } from '../../../protocol/features.ts';
 import { clusterAuthWarnings, updateClusterAuth } from '../changes/clusterAuth/mode.ts';
 import { assignedAuthMode } from '../core/clusterAuth.ts';
 import { configFingerprint } from '../core/configInputs.ts';
@@ -16,7 +15,6 @@ import { adoptRunningConfigs, markRestored } from '../repair/restoredState.ts';
 const X509: Desired = { ...desired(), internalCluster: 'X509' };
 
 class Change extends Play {
-  features: readonly Feature[] = ['x509Members'];
   users: Observed['users'] = [];
   /** Overrides the mode that a member reports. */
   readonly reports = new Map<string, string>();
@@ -35,7 +33,7 @@ class Change extends Play {
       const clusterAuthMode = this.reports.get(m.name) ?? this.modes[i] ?? '';
       return {
         ...m,
-        facts: { ...m.facts, features: this.features, database: { ...m.facts.database, clusterAuthMode } },
+        facts: { ...m.facts, database: { ...m.facts.database, clusterAuthMode } },
       };
     });
     return { ...observed, members, users: this.users };

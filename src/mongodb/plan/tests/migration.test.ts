@@ -4,7 +4,6 @@ import { statusOf } from '../../../../test/support/plan/statuses.ts';
 import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts';
 import type { MongoDBStatus, OperationSpec } from '../../../model/index.ts';
 import type { MigrationSpec } from '../../../model/kinds/migration.ts';
-import type { Feature } from '../../../protocol/features.ts';
 import type { MigrationReport } from '../../../protocol/migration.ts';
 import type { MigrationProgress } from '../../../protocol/migrationProgress.ts';
 import type { DesiredUser } from '../changes/users/types.ts';
@@ -59,7 +58,6 @@ class Migration {
   now = DAY;
   desired: Desired = desired({ migration: SOURCE });
   state: State = running(this.desired);
-  features: readonly Feature[] = ['migration', 'pauseExpiry'];
   reports: Record<string, MigrationReport> = {};
   silent: readonly string[] = [];
   others: Partial<Observed> = {};
@@ -78,7 +76,7 @@ class Migration {
     const members = base.members.map((member) => {
       const migration = this.reports[member.name];
       const expiry = { paused, at, applied: true };
-      const facts = { ...member.facts!, features: this.features, expiry, ...(migration && { migration }) };
+      const facts = { ...member.facts!, expiry, ...(migration && { migration }) };
       return { ...member, facts, connected: !this.silent.includes(member.name) };
     });
     const observed = { ...base, services: null, members, ...this.others };

@@ -45,7 +45,7 @@ function fleet(count: number, fields: object = {}, planned?: object) {
     })),
     Host: [{ metadata: { name: 'h' } }],
   };
-  const host = { connected: true, facts: { features: ['monitor'] } };
+  const host = { connected: true, facts: {} };
   const monitor = vi.fn(async () => [
     {
       serviceId: 's',

@@ -5,6 +5,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { formatCount, formatDuration, formatList, type Millis, SECOND } from '../../../base/units.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
 import { compareSeries, DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
+import { tooOldAgent } from '../../../protocol/agentVersion.ts';
 import type { HostWarning } from '../../../protocol/facts.ts';
 import { listUserResources, managerOf } from '../../objects/managed.ts';
 import { isTested } from '../notifications/destinations.ts';
@@ -22,12 +23,15 @@ const KERNEL_CODES = ['KernelSetting', 'ProcessLimit'];
 const when = (applies: boolean, finding: Failure): Findings => (applies ? [finding] : []);
 
 export const disconnected = ({ hosts: all }: Installation): Findings =>
-  all.flatMap((host) =>
-    when(host.facts === null, {
-      message: `${host.metadata.name} is not connected`,
+  all.flatMap((host) => {
+    const { name } = host.metadata;
+    if (host.refusedVersion !== undefined)
+      return { ...tooOldAgent(name, host.refusedVersion), command: belay(null, 'describe', 'host', name) };
+    return when(host.facts === null, {
+      message: `${name} is not connected`,
       ...restartAgent(host, 'start its agent on that host'),
-    }),
-  );
+    });
+  });
 
 export function hosts(installation: Installation): Findings {
   const { hosts: all, databases } = installation;

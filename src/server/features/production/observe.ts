@@ -45,6 +45,7 @@ export interface Placed {
 export interface Host extends StoredObject<'Host'> {
   /** Null unless the agent is connected. */
   readonly facts: HostReport['facts'] | null;
+  readonly refusedVersion?: string | undefined;
   /** As the agent last reported. It is `service` if that is unknown. */
   readonly startedBy: string;
   /** The least by which its clock is ahead of the control plane's. Null if the agent did not answer. */
@@ -122,7 +123,8 @@ async function observeHost(
   const report = agents.host(name);
   const startedBy = report?.facts.startedBy ?? 'service';
   const host = { ...stored, startedBy, members, memoryTaken: totalMemory(members) };
-  if (!report?.connected) return { ...host, facts: null, clockOffset: null };
+  if (!report?.connected)
+    return { ...host, facts: null, clockOffset: null, refusedVersion: agents.refusedVersion?.(name) };
   const sent = clock.now();
   const clockOffset = await new AgentMonitor(agents).ask(name, { kind: 'clock' }).then(
     // The agent read its clock at some time between the request and the reply.

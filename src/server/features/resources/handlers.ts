@@ -49,7 +49,13 @@ export function view(deps: ApiDeps, object: StoredObject): ApiObject {
   const { name } = object.metadata;
   if (isKind(object, 'Host')) {
     const held = deps.maintenance.hostHolderOf(name);
-    return presentHost(object, deps.agents.host(name), deps.membersOn(name), held);
+    return presentHost(
+      object,
+      deps.agents.host(name),
+      deps.membersOn(name),
+      held,
+      deps.agents.refusedVersion?.(name),
+    );
   }
   return isKind(object, 'Topology') ? presentTopology(object, deps.clock.now()) : presentObject(object);
 }

@@ -1,8 +1,7 @@
 /** The refusal of an upgrade that would leave agents behind. */
 import { type BelayError, permanent } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
-import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
-import { isAgentTooOld, OLDEST_AGENT } from '../../../protocol/agentVersion.ts';
+import { dedicatedPlatformOf, isAgentTooOld, OLDEST_AGENT } from '../../../protocol/agentVersion.ts';
 
 /** Kubernetes shows only the last 2 KiB of a failed container's output. */
 const LISTED = 12;
@@ -13,16 +12,13 @@ const REMEDIES = {
   zerops: `for Zerops, run Belay ${OLDEST_AGENT}, and recreate each member's runtime under a maintenance lock (docs/tasks/zerops.md#upgrade-the-agents)`,
 };
 
-const platformOf = (host: string): string =>
-  isDedicatedHost(host) ? (host.split('.').at(-1) ?? '') : 'hosts';
-
 /** `versions` has the version of each host's agent. Null if none is too old. */
 export function oldAgentsError(versions: ReadonlyMap<string, string>): BelayError | null {
   const old = [...versions].filter(([, version]) => isAgentTooOld(version)).toSorted();
   if (old.length === 0) return null;
   const listed = old.slice(0, LISTED).map(([host, version]) => `${host} (${version})`);
   if (old.length > LISTED) listed.push(`and ${old.length - LISTED} more`);
-  const platforms = new Set(old.map(([host]) => platformOf(host)));
+  const platforms = new Set(old.map(([host]) => dedicatedPlatformOf(host) ?? 'hosts'));
   return permanent(
     'AgentsTooOld',
     `the upgrade has stopped, because it would leave ${formatCount(old.length, 'agent')} older than ${OLDEST_AGENT} without a control plane: ${listed.join(', ')}. The store is unchanged, so the previous release still opens it`,

@@ -58,7 +58,7 @@ export function nextAction(state: RoundState): Action {
     return { kind: checkedStorage ? 'takeOver' : 'findTip' };
   }
   if (uploaderRole !== 'secondary' || state.advancedByOther) return standbyAction(state);
-  // Agents before 0.5.0 do not announce their segments.
+  // Announcements of segments go through the primary, so a secondary that is cut off from it gets none.
   return checkedStorage ? uploaderAction(state) : { kind: 'lookForOtherUploader' };
 }
 

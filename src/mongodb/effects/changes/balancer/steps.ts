@@ -23,7 +23,6 @@ export async function setBalancer(
 ): Promise<Effect> {
   const options = { enabled, maxTimeMillis: BALANCER_LIMIT, ...(autoMerge !== undefined && { autoMerge }) };
   const reply = await runAs(work, via, 'clusterAdmin', { kind: 'setBalancer', ...options });
-  // Older agents do not report the previous settings.
   const { wasEnabled, autoMergeWas } = reply.kind === 'done' ? reply.result : {};
   return {
     outcome: outcomeOf(reply, {

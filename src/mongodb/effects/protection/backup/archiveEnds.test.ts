@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { STORAGE, WINDOW_FEATURES, Windows, windowOf } from '../../../../../bench/fleetWindows.part.ts';
+import { STORAGE, Windows, windowOf } from '../../../../../bench/fleetWindows.part.ts';
 import { documentOf } from '../../../../../test/support/backups.ts';
 import { clusterKey, conditionOf, statusOf } from '../../../../../test/support/effects/rig.ts';
 import { type ApiRig, makeApi, orders } from '../../../../../test/support/server/rig.ts';
@@ -46,8 +46,6 @@ beforeEach(async () => {
     ...owner,
   }));
   archiver = members.find(({ member }) => member === 'c0-0')!;
-  for (const { facts } of fleet.hosts()) Object.assign(facts, { features: WINDOW_FEATURES });
-  for (const member of members) fleet.addFacts(member, { features: WINDOW_FEATURES });
   Object.assign(fleet, { storage: async (_: string, command: never) => windows.answer(command) });
   fleet.run = async (ref, command) => {
     const { member } = members.find(({ serviceId }) => serviceId === ref.serviceId)!;

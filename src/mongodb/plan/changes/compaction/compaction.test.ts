@@ -31,7 +31,6 @@ class Compaction extends Play {
         ...member,
         facts: member.facts && {
           ...member.facts,
-          features: ['compaction'],
           ...(compaction && { compaction }),
         },
       };

@@ -10,13 +10,13 @@ import { startStep } from '../../steps.ts';
 
 const want = desired({ mongodConfig: withMechanisms({ replication: { oplogSizeMB: 1400 } }, []) });
 const start = running(want);
-const olderAgents = seen(start, want, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
+const notEnforcing = seen(start, want, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
 const enforced = { authenticationModes: true, resourceLimits: true };
 const observation: Observed = {
-  ...olderAgents,
-  members: olderAgents.members.map((m) => ({
+  ...notEnforcing,
+  members: notEnforcing.members.map((m) => ({
     ...m,
-    facts: m.facts && { ...m.facts, enforced, features: ['resizeOplog'] },
+    facts: m.facts && { ...m.facts, enforced },
   })),
 };
 
@@ -37,14 +37,11 @@ test('a resize without a reply is undone when the spec is reverted', () => {
   expect(stepsOf(observation, want, startStep(state, lost, 'id', 0))).toEqual(['resizeOplog orders-1']);
 });
 
-test.each<[string, Observed, Desired, State]>([
-  ['upgrade the agent to apply it', olderAgents, want, start],
-  ['is not enforced on members that an older agent started', olderAgents, want, start],
-])('a field that cannot be applied warns and blocks nothing: %s', (warning, observed, goal, state) => {
-  expect(detailedPreview(observed, goal, state, 0)).toMatchObject({ steps: [], converges: true });
-  expect(
-    unappliedFields(goal, state, views(state, observed))
-      .map(({ message }) => message)
-      .join(),
-  ).toContain(`${warning} (orders-0, orders-1, orders-2)`);
+test('a field that the running members do not enforce warns and blocks nothing', () => {
+  const { state, converges } = detailedPreview(notEnforcing, want, start, 0);
+  const messages = unappliedFields(want, state, views(state, notEnforcing)).map(({ message }) => message);
+  expect([converges, messages]).toEqual([
+    true,
+    [expect.stringContaining('an earlier release started (orders-0, orders-1, orders-2)')],
+  ]);
 });

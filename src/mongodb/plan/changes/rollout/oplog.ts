@@ -2,10 +2,9 @@
 
 import { MIN_OPLOG_RESIZE_MB } from '../../../../model/mongodb/serverOptions.ts';
 import { valueAt } from '../../../../model/schema/paths.ts';
-import { supports } from '../../../../protocol/features.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import type { Step } from '../../core/decisions.ts';
-import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
+import { isHealthy, stateOf } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import { componentOf } from '../../core/topology.ts';
@@ -18,11 +17,6 @@ export function pendingOplogSize(desired: Desired, member: MemberState): number 
   return size >= MIN_OPLOG_RESIZE_MB && size !== member.oplogSizeMB ? size : null;
 }
 
-/** Why this member's oplog is left alone, or null when it can be resized. */
-export function resizeObstacle({ facts }: MemberView): string | null {
-  return supports(facts, 'resizeOplog') ? null : 'upgrade the agent to apply it';
-}
-
 /** Resizes secondaries before primaries. An unhealthy member holds up no other: it may need a larger oplog on its sync source. */
 export const planOplog: Planner = (input) => {
   const { desired, state, all } = input;
@@ -33,7 +27,7 @@ export const planOplog: Planner = (input) => {
     const joined =
       stage === 'active' || ((stage === 'healthy' || stage === 'syncing') && isAdoptionAt(state, 'Moving'));
     if (sizeMB === null || !joined || pendingOf(state, name) !== null) return [];
-    if (!isHealthy(view, all) || resizeObstacle(view) !== null) return [];
+    if (!isHealthy(view, all)) return [];
     return [
       {
         name,

@@ -133,13 +133,10 @@ test.each<[string, Case]>([
   ]);
 });
 
-test('nothing is removed without a report, or with an older agent', () => {
+test('nothing is removed without a report', () => {
   const cluster = clusterOf();
-  for (const drain of [{ problem: 'timeout' }, { problem: 'too old', outdated: true as const }])
-    expect(planOf({ ...cluster, observed: { ...cluster.observed, drain } })).toMatchObject({
-      act: null,
-      converged: false,
-    });
+  const observed = { ...cluster.observed, drain: { problem: 'timeout' } };
+  expect(planOf({ ...cluster, observed })).toMatchObject({ act: null, converged: false });
 });
 
 test('a higher count cancels on 8.3, and otherwise adds shards with new members after the removal', () => {

@@ -30,6 +30,8 @@ export interface ObservedMember {
   readonly observedAt: Millis | null;
   /** The agent's channel is open now. */
   readonly connected: boolean;
+  /** The version of its agent, if that runs and is refused as too old. */
+  readonly refusedAgent?: string;
 }
 
 /** One observation of a cluster and its environment. */

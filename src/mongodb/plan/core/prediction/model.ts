@@ -9,6 +9,7 @@ import type {
   ReplSetConfig,
   ServiceFacts,
 } from '../../../../protocol/facts.ts';
+import { FEATURES } from '../../../../protocol/features.ts';
 import { type Cluster, viewsOfSet } from '../cluster.ts';
 import { assignedAuthMode } from '../clusterAuth.ts';
 import { configOf } from '../interpret.ts';
@@ -133,6 +134,8 @@ function withProcess(model: Model, name: string): Model {
   const resumed = !joining && model.state.replicaSets.some((r) => r.name === set && r.stage === 'ready');
   return withFacts(model, name, {
     serviceId: member.serviceId ?? name,
+    incarnation: '',
+    features: FEATURES,
     configVersion,
     configError: null,
     enforced: { authenticationModes: true, resourceLimits: true },

@@ -1,6 +1,7 @@
 /** Predicts recovery, so that a preview can continue while a member is down. */
 
 import type { MemberFacts, Reachable, ReplSetConfig } from '../../../../protocol/facts.ts';
+import { FEATURES } from '../../../../protocol/features.ts';
 import { assignedAuthMode } from '../clusterAuth.ts';
 import { configOf, primaryOf, primaryReportOf, views } from '../interpret.ts';
 import { memberOf } from '../state.ts';
@@ -91,6 +92,8 @@ function healthy(
   const own = facts?.database?.kind === 'reachable' ? facts.database : one;
   return {
     serviceId: member.serviceId ?? member.name,
+    incarnation: '',
+    features: FEATURES,
     certificate: null,
     volume: null,
     ...facts,

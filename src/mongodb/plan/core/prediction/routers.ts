@@ -1,6 +1,7 @@
 /** Routers in the preview model. */
 
 import type { DatabaseFacts, MemberFacts, RouterFacts } from '../../../../protocol/facts.ts';
+import { FEATURES } from '../../../../protocol/features.ts';
 import { assignedAuthMode } from '../clusterAuth.ts';
 import { isRouter } from '../topology.ts';
 import type { MemberState, Observed, State } from '../types.ts';
@@ -40,6 +41,8 @@ export function startedRouter(
   };
   return {
     serviceId: member.serviceId ?? member.name,
+    incarnation: '',
+    features: FEATURES,
     configVersion,
     configError: null,
     process: { kind: 'running', pid: 1, since: observed.at, adopted: false },

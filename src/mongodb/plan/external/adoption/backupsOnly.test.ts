@@ -97,7 +97,6 @@ class BackedUp {
       });
     const own: MemberFacts = {
       ...report(OWN.host, this.own),
-      features: ['twoKeys', 'backupsOnly'],
       ...this.agent,
     };
     const members = rows
@@ -342,7 +341,6 @@ test.each<[string, Partial<Desired>, Record<string, string>?]>([
   ['an abort', {}, { type: 'AbortAdoption' }],
 ])('the plan of %s reaches its end', (title, change, operation) => {
   const db = new BackedUp();
-  db.agent = { features: ['twoKeys', 'backupsOnly', 'dataDirectories'] };
   if (operation) db.requests = [requested({ ...operation, ...ref } as OperationRequest['spec'])];
   const { steps, refusals, converges } = preview(db.observed(), { ...db.desired, ...change }, db.state, 0);
   expect([converges, refusals.map(({ by }) => by)]).toEqual(
@@ -354,7 +352,6 @@ test.each<[string, Partial<Desired>, Record<string, string>?]>([
 
 test('a resync ends before a takeover that was requested meanwhile', () => {
   const db = new BackedUp();
-  db.agent = { features: ['twoKeys', 'backupsOnly', 'dataDirectories'] };
   db.requests = [requested({ type: 'Resync', member: 'orders-0', ...ref } as OperationRequest['spec'])];
   db.step();
   const { steps, converges } = preview(db.observed(), TAKEOVER, db.state, 0);

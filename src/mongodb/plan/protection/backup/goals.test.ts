@@ -18,7 +18,6 @@ test('the goal of a database with PBM keeps its hash', () => {
 
 test('the goal of a database with a recovery window keeps its hash', () => {
   const f = new BackupFixture({ pitr: true, continuous: { window: DAY, interval: 10 * SECOND } });
-  f.features = [...f.features, 'oplogArchive'];
   f.storage = { encrypted: true, passwordRevision: '1' };
   f.perform();
   expect(hashesOf(f)).toEqual([500756234]);

@@ -145,8 +145,7 @@ function lockWarnings({ observed, now }: PlannerInput): readonly ProblemDraft[] 
     const state = locks.protectedUntil
       ? `are locked only until ${locks.protectedUntil}`
       : 'are not known to be locked';
-    const cause =
-      locks.problem ?? outage?.message ?? 'no agent of Belay 0.6.0 or later has finished extending the locks';
+    const cause = locks.problem ?? outage?.message ?? 'no agent has finished extending the locks';
     return {
       code: 'LocksExpiring',
       subject: name,

@@ -19,7 +19,6 @@ test('without a recovery window, PBM gets no job for a storage that it cannot us
 test('after a move from PBM to such a storage, PBM saves the oplog until the first snapshot', () => {
   const f = new BackupFixture({ pitr: true });
   f.inventory = { ...f.inventory, pitr: { enabled: true, running: true, ranges: [] } };
-  f.features = [...f.features, 'oplogArchive'];
   f.storage = AZURE;
   f.desired = {
     ...f.desired,

@@ -12,7 +12,6 @@ const REQUEST = requested({ ...ref, type: 'ResumeExpiry', restore: 'back' });
 const NONE: TtlProgress = { total: 0, set: 0, kept: 0, gone: 0, refused: 0, examples: [] };
 
 class Fixture extends BackupFixture {
-  override features: BackupFixture['features'] = ['restoreOmissions'];
   override observed: BackupFixture['observed'] = { requests: [REQUEST] };
 
   answer(outcome: StepOutcome): void {

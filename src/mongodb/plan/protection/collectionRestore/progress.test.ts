@@ -52,7 +52,7 @@ class Fixture extends BackupFixture {
     };
     this.observed = { members: this.scene().observed.members, collectionRestores: [this.request] };
     const volume = { id: 'v', totalBytes: 9 * GIB, freeBytes: 5 * GIB };
-    this.facts(ALL, { features: ['recoveryJobs'], recoveries: [], volume });
+    this.facts(ALL, { recoveries: [], volume });
   }
 
   /** Null disconnects the agents. */
@@ -190,30 +190,29 @@ test.each([
 });
 
 const CRAMPED = { volume: { id: 'v', totalBytes: 9 * GIB, freeBytes: GIB } };
-const SELECTS_FILES = { features: ['recoveryJobs', 'partialSnapshots'] };
 
 test('a member that selects files needs no room for the whole snapshot, but one that has it is preferred', () => {
   const [f, all, encrypted] = [new Fixture(), new Fixture(), new Fixture({ source: ENCRYPTED })];
-  f.facts(ALL, SELECTS_FILES);
+  f.facts(ALL, {});
   f.facts([1], CRAMPED);
   expect(f.next()).toEqual(['restoreCollection 2']);
-  for (const each of [all, encrypted]) each.facts(ALL, { ...SELECTS_FILES, ...CRAMPED });
+  for (const each of [all, encrypted]) each.facts(ALL, CRAMPED);
   expect(all.next()).toEqual(['restoreCollection 1']);
   expect(encrypted.status).toMatchObject({ state: 'Failed', message: expect.stringContaining('disk space') });
 });
 
 test.each<[Partial<MemberFacts>, CollectionSizes, RegExp]>([
   [
-    SELECTS_FILES,
+    {},
     { files: [{ bytes: 20 * MIB, found: ['shop.a'] }], replayBytes: 8 * MIB },
     /about 20 MiB of the snapshot's 1 GiB and needs about 420 MiB.*up to 8 MiB more.*three times their size.*; a fallback.*1.4 GiB$/,
   ],
   [
-    { ...SELECTS_FILES, ...CRAMPED },
+    CRAMPED,
     { files: [{ bytes: MIB, found: [] }] },
     /not known in advance, because shop.a cannot be found now.*which orders-1 does not have$/,
   ],
-  [SELECTS_FILES, {}, /not known in advance/],
+  [{}, {}, /not known in advance/],
 ])('the plan shows the download and the space: %#', (facts, sizes, detail) => {
   const f = new Fixture();
   f.facts(ALL, facts);
@@ -222,7 +221,7 @@ test.each<[Partial<MemberFacts>, CollectionSizes, RegExp]>([
 
 test('the plan counts the oplog and the journal, and warns of a full disk and an overwritten oplog', () => {
   const f = new Fixture();
-  f.facts(ALL, SELECTS_FILES);
+  f.facts(ALL, {});
   const size = { documents: 0, dataBytes: 600 * MIB, storageBytes: 400 * MIB, indexBytes: 0 };
   const members = [memberSpace({ freeBytes: 1230 * MIB })];
   const sizes = {
@@ -286,7 +285,6 @@ test("PBM's backups refuse a position, even without checks", () => {
 class Replacement extends Fixture {
   constructor(change: Partial<CollectionRequest> = {}) {
     super({ namespaces: ['shop.*'], restoreAs: '*.*', replaces: true, keepForMillis: HOUR, ...change });
-    this.facts(ALL, { features: ['recoveryJobs', 'severalCollections', 'replaceCollections'] });
     this.observed = { ...this.observed, restoreUids: ['r'] };
     this.next();
   }

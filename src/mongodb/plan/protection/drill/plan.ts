@@ -78,7 +78,7 @@ export interface DrillInput {
   /** An earlier unfinished drill of the same database. */
   readonly ahead: string | null;
   /** Connected hosts that can restore. */
-  readonly hosts: readonly Pick<HostFacts, 'name' | 'diskFreeBytes' | 'features'>[];
+  readonly hosts: readonly Pick<HostFacts, 'name' | 'diskFreeBytes'>[];
 }
 
 export type DrillAction =

@@ -134,7 +134,6 @@ test.each([
     facts: {
       ...member.facts!,
       data,
-      features: ['dataDirectories'],
       volume: { id: 'v', totalBytes: 10 * GIB, freeBytes: free[i]! * GIB },
     },
   }));

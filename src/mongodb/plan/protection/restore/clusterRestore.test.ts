@@ -57,7 +57,7 @@ class Fixture extends BackupFixture {
       createdAt: this.now,
     };
     this.observed = { members: this.scene().observed.members, restores: [request], restoreUids: ['r'] };
-    this.facts(/./, { features: [...this.features, 'dataDirectories'], recoveries: [], data: LIVE });
+    this.facts(/./, { recoveries: [], data: LIVE });
     expect(this.next().filter((step) => step.startsWith('prepareData'))).toHaveLength(9);
   }
 

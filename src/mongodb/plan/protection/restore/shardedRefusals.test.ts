@@ -54,7 +54,6 @@ function inputOf(
     observedAt: 0,
     facts: {
       ...facts(member),
-      features: ['dataDirectories', 'shardedSnapshots'] as const,
       ...disk(50 * GIB),
       ...change,
     },

@@ -19,7 +19,7 @@ function inputWith(facts: Partial<MemberFacts>) {
 }
 
 test('a restore pauses every member before its own steps, and a rollback ends that pause', () => {
-  const input = inputWith({ features: ['pauseExpiry'] });
+  const input = inputWith({});
   const active = newRestore(REQUEST, input.now);
   const state = trackExpiry({ ...input, state: withRestore(input.state, { active }) });
   expect(planTtlExpiry({ ...input, state })).toMatchObject({
@@ -38,7 +38,7 @@ test('a restore pauses every member before its own steps, and a rollback ends th
 });
 
 test('a state that went back in time takes the later decision of the members', () => {
-  const input = inputWith({ features: ['pauseExpiry'], expiry: { paused: true, at: 20, applied: true } });
+  const input = inputWith({ expiry: { paused: true, at: 20, applied: true } });
   const paused = (at: number) =>
     trackExpiry({ ...input, state: withExpiry(input.state, false, at) }).restore?.expiry?.paused;
   expect([paused(10), paused(30)]).toEqual([true, false]);

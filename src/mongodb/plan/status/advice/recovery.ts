@@ -3,6 +3,7 @@
 import { formatMoment, type Millis, SECOND } from '../../../../base/units.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
+import { tooOldAgent } from '../../../../protocol/agentVersion.ts';
 import { isAdoptionAt, isBackupsOnly, isTakingOver } from '../../core/activity/adoption.ts';
 import { awaitsClone, exclusiveRestore } from '../../core/activity/restore.ts';
 import { hasExpired } from '../../core/certificates/need.ts';
@@ -275,6 +276,8 @@ const TAINT_NODE: Remedy = {
 export function hostRecovery(input: PlannerInput, member: MemberState): readonly Remedy[] {
   const { name, host } = member;
   if (host === null || isOnLostHost(input.observed, member)) return [];
+  const refusedAgent = findView(input, name)?.observed?.refusedAgent;
+  if (refusedAgent !== undefined) return [manual(tooOldAgent(host, refusedAgent).fix)];
   const start = startAgent(input, host, name);
   if (capabilitiesOf(input.desired).schedulesMembers) {
     const repairs = [...memberRecovery(input, name), ...lostPod(input, member, host)];

@@ -42,7 +42,7 @@ export const highestTermIn = (folders: readonly StoredBackups[]): number =>
     0,
     ...folders.flatMap(({ highestTerm = 0, backups }) => [
       highestTerm,
-      // An agent of 0.4.0 reports only these.
+      // A snapshot may be newer than the saved oplog.
       ...backups.map(({ snapshot }) => snapshot?.lastWrite.term ?? 0),
     ]),
   );

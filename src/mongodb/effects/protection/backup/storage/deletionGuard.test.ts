@@ -14,7 +14,6 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { runStorageCommand } from '../../../../../../test/support/storageCommands.ts';
 import type { Informer } from '../../../../../engine/informer.ts';
-import { FEATURES } from '../../../../../protocol/features.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
 import { BACKUP_FINALIZER } from '../../../core/names.ts';
 import { BackupIndex, type StorageObject } from '../catalog/objects.ts';
@@ -105,7 +104,7 @@ function installation({
     all(kind).find(({ metadata }) => metadata.name === name);
   const informer = { all, get, onChange: () => {} } as unknown as Informer;
   const sent: StorageCommand[] = [];
-  const host = { connected: true, facts: { name: 'a', features: FEATURES } };
+  const host = { connected: true, facts: { name: 'a' } };
   const agents = {
     hosts: () => [host],
     host: () => host,

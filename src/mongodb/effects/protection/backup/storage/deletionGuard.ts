@@ -81,7 +81,7 @@ function inSharedPlace(
 /** While the neighbour cannot be written, the last test and the marker files decide. Throws if they leave a doubt. */
 async function isShared(storages: Storages, own: Place, other: Neighbour, folder: string): Promise<boolean> {
   const [ownMarker, otherMarker] = [own, other].map(({ object }) => identityOf(object)?.marker);
-  // The agents are too old for marker files, and so for copies.
+  // Neither storage has been checked since marker files exist, so neither holds a copy.
   if (ownMarker === undefined && otherMarker === undefined) return false;
   try {
     if (other.object.status?.phase === 'Ready') return await isSamePlace(storages, own, other, folder);

@@ -2,7 +2,6 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../../../../test/support/engine/clock.ts';
 import { DAY, HOUR, MIB, MINUTE, SECOND } from '../../../../../base/units.ts';
-import { FEATURES } from '../../../../../protocol/features.ts';
 import type { StorageCommand } from '../../../../../protocol/storageCommands.ts';
 import type { BackupObject, StorageObject } from '../catalog/objects.ts';
 import { fitResults, listingFailureFor } from './checkResults.ts';
@@ -26,7 +25,7 @@ function bucket(databases: number, answer: (command: StorageCommand, clock: Manu
     metadata: { namespace: 'default', name: 's3', uid: 's3', generation: 1 },
     spec: { type: 'S3', bucket: 'b', prefix: '', extendLocks: true },
   } as StorageObject;
-  const host = { connected: true, facts: { name: 'a', features: FEATURES } };
+  const host = { connected: true, facts: { name: 'a' } };
   const agents = {
     hosts: () => [host],
     host: () => host,

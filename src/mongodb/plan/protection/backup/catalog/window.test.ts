@@ -62,7 +62,6 @@ class WindowFixture extends BackupFixture {
 
   /** The member with the index `uploader` reports an active archive. A member without a state does not respond. */
   archiving(uploader: number, ...states: Parameters<typeof seen>[2]): PlannerInput {
-    this.features = [...this.features, 'oplogArchive', 'snapshots'];
     this.pbm = { [`orders-${uploader}`]: { archive: { location: '/main', state: 'active' } } };
     const scene = this.scene();
     const answers = seen(this.state, this.desired, states).members;

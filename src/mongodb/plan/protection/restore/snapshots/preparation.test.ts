@@ -54,8 +54,7 @@ class Fixture extends BackupFixture {
     };
     this.observed = { members: this.scene().observed.members, restores: [this.request], restoreUids: ['r'] };
     const data = { epoch: 0, directory: 0, generation: 0, setAside: [] };
-    const features = [...this.features, 'dataDirectories', 'recoveryJobs'];
-    this.facts(ALL, { features, recoveries: [], data, ...disk(50 * GIB) });
+    this.facts(ALL, { recoveries: [], data, ...disk(50 * GIB) });
   }
 
   /** Null disconnects the agents. */
