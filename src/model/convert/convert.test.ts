@@ -34,7 +34,7 @@ test('B1.3 a plain replica set is converted', () => {
       version: '8.0',
       members: 3,
       persistent: true,
-      security: { tls: { mode: 'disabled' }, authentication: { enabled: true } },
+      security: { tls: { mode: 'preferTLS' }, authentication: { enabled: true } },
     },
   });
 });
@@ -161,7 +161,9 @@ test.each([
   ['security: {tls: {enabled: true}}\nadditionalMongodConfig: {net: {ssl: {mode: preferSSL}}}', 'preferTLS'],
   ['security: {tls: {enabled: true}}\nadditionalMongodConfig: {net.tls.mode: allowTLS}', 'allowTLS'],
   ['security: {tls: {enabled: false}}', 'disabled'],
-  ['persistent: true', 'disabled'],
+  ['persistent: true', 'preferTLS'],
+  ['security: {tls: {enabled: false}}', 'disabled'],
+  ['additionalMongodConfig: {net.tls.mode: disabled}', 'disabled'],
 ])('TLS of %j is %s', (extra, mode) => {
   expect(converted(set(`${BASE}${extra}\n`)).spec.security.tls.mode).toBe(mode);
 });
@@ -425,4 +427,9 @@ test('unsupported kinds are refused with advice', () => {
   expect(kind('psmdb.percona.com/v1', 'PerconaServerMongoDB')[0]?.message).toMatch(
     /several objects; use belay apply/,
   );
+});
+
+test('a document without a TLS setting does not turn TLS on for a database that runs without it', () => {
+  const current = converted(set(`${BASE}security: {tls: {enabled: false}}\n`));
+  expect((validate(set(BASE), { current }).object as MongoDB).spec.security.tls.mode).toBe('disabled');
 });

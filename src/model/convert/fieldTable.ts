@@ -118,7 +118,9 @@ const SECURITY: Table<NonNullable<MongodbComSpec['security']>> = {
         applied('enables TLS; without a prefix, Belay issues the certificates'),
         applied('enables TLS; without a prefix, with the Secrets `STATEFULSET-cert`'),
       ),
-      mode: everywhere('TLS mode; `net.tls.mode` in the options is equivalent'),
+      mode: everywhere(
+        'TLS mode; `net.tls.mode` in the options is equivalent. Without any TLS setting, Belay gives a new database `preferTLS`',
+      ),
       ca: row(
         applied('Secret with the key `ca-pem`; needs a prefix'),
         applied('ConfigMap with the key `ca-pem`'),

@@ -1,5 +1,6 @@
 import { equalValues } from '../../base/equal.ts';
-import { type AuthMode, memberX509Obstacle, securitySchema } from '../kinds/security.ts';
+import { type AuthMode, defaultTlsMode, memberX509Obstacle, securitySchema } from '../kinds/security.ts';
+import { flattenConfig } from '../mongodb/managedKeys.ts';
 import { mapAt, textAt } from '../schema/paths.ts';
 import { Conversion, keptFields } from './conversion.ts';
 import type { TlsSetting } from './mongodbConfig.ts';
@@ -20,6 +21,16 @@ const NO_TLS = 'has no effect while TLS is disabled';
 
 export const asksForX509 = (value: unknown): boolean => textAt(value)?.toUpperCase() === 'X509';
 
+/** Whether the document turns TLS on or off. */
+export function hasTlsSetting(spec: Spec): boolean {
+  const { enabled, mode } = spec.security?.tls ?? {};
+  const options = [spec, spec.shard, spec.configSrv, spec.mongos].flatMap((part) =>
+    flattenConfig(mapAt(part, 'additionalMongodConfig')),
+  );
+  const hasOption = options.some(([key]) => /^net\.(tls|ssl)\.mode$/i.test(key));
+  return usesTls(spec) || enabled === false || mode !== undefined || hasOption;
+}
+
 /** Converts `spec.security`. `settings` has one entry per component of the database. */
 export function convertSecurity(
   spec: Spec,
@@ -27,7 +38,7 @@ export function convertSecurity(
   conversion: Conversion,
   stored: unknown,
 ): void {
-  convertTls(spec, settings, conversion);
+  convertTls(spec, settings, conversion, stored);
   convertAuthentication(spec, conversion);
   conversion.set('security.roles', spec.security?.roles);
   if (conversion.target === 'hosts') convertCertificates(spec, conversion, stored);
@@ -56,12 +67,17 @@ function usesX509Members({ security }: Pick<Spec, 'security'>, conversion: Conve
   return obstacle === null;
 }
 
-function convertTls(spec: Spec, settings: readonly TlsSetting[], conversion: Conversion): void {
+function convertTls(
+  spec: Spec,
+  settings: readonly TlsSetting[],
+  conversion: Conversion,
+  stored: unknown,
+): void {
   const { mode, enabled, ca, additionalCertificateDomains: domains } = spec.security?.tls ?? {};
   conversion.set('security.tls.mode', mode);
   conversion.set('security.tls.additionalCertificateDomains', domains);
   if (!usesTls(spec)) {
-    disableTls(enabled === false || mode !== undefined, settings, conversion);
+    withoutTls(spec, settings, conversion, stored);
     conversion.ignored('security.tls.ca', ca, NO_TLS);
     // On hosts, admission warns about the converted field.
     if (conversion.target !== 'hosts')
@@ -90,8 +106,16 @@ function enableTls(defaultMode: string, settings: readonly TlsSetting[], convers
   }
 }
 
-function disableTls(explicit: boolean, settings: readonly TlsSetting[], conversion: Conversion): void {
-  conversion.set('security.tls.mode', 'disabled', 'security.tls');
+function withoutTls(
+  spec: Spec,
+  settings: readonly TlsSetting[],
+  conversion: Conversion,
+  stored: unknown,
+): void {
+  const explicit = hasTlsSetting(spec);
+  // For pods, the control plane applies the default to the automation config.
+  const hasDefault = !explicit && conversion.target === 'hosts';
+  conversion.set('security.tls.mode', hasDefault ? defaultTlsMode(spec, stored) : 'disabled', 'security.tls');
   for (const { path, mode = 'disabled' } of settings)
     if (mode !== 'disabled')
       conversion.problem(path, 'requires TLS; set spec.security.tls.enabled: true, or remove this option');
@@ -100,7 +124,7 @@ function disableTls(explicit: boolean, settings: readonly TlsSetting[], conversi
   else
     conversion.warn(
       'security.tls',
-      'members run with TLS disabled; to enable it, set spec.security.tls.enabled: true',
+      'clients can connect without TLS; to require it, set spec.security.tls.enabled: true',
     );
 }
 

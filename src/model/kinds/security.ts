@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { checkedText, nameText } from '../schema/fields.ts';
 import { isDnsName, isIpLiteral } from '../schema/network.ts';
-import { booleanAt, type Loose, textAt } from '../schema/paths.ts';
+import { booleanAt, type Loose, textAt, valueAt } from '../schema/paths.ts';
 import { roleSchema } from './role.ts';
 
 /** Modes of TLS, from none to only. The safe way from one to another goes through every mode between. */
@@ -81,4 +81,15 @@ export function memberX509Obstacle(spec: Loose): string | null {
   return mutual && booleanAt(spec, 'dataAccess', 'enabled')
     ? "X509 cannot be combined with both spec.dataAccess and requireClientTLSAuthentication, because the MCP server would connect with a member's certificate"
     : null;
+}
+
+/**
+ * The TLS mode of a database whose `mongodb.com/v1` document or automation config has no TLS setting. Members then encrypt, and
+ * clients may. A database that runs without TLS stays so, and the members of an adopted replica set have none.
+ */
+export function defaultTlsMode(spec: unknown, stored: unknown): 'disabled' | 'preferTLS' {
+  const isAdopted = valueAt(spec, ['adoption']) !== undefined;
+  return isAdopted || textAt(stored, 'spec', 'security', 'tls', 'mode') === 'disabled'
+    ? 'disabled'
+    : 'preferTLS';
 }

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { fieldNames, recordFrom } from '../../base/records.ts';
 import { FORWARDED_FIELDS } from '../../model/convert/belayFields.ts';
+import { hasTlsSetting } from '../../model/convert/security.ts';
 import { memberSettings, seriesOf } from '../../model/index.ts';
 import { MAX_SHARDS } from '../../model/kinds/shards.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
@@ -40,6 +41,9 @@ export const goalSchema = z.object({
       binaries: z
         .object({ running: z.array(z.string()), target: z.string().optional(), unreported: z.boolean() })
         .optional(),
+      agents: z
+        .object({ version: z.string(), outdated: z.array(z.string()), canDownload: z.boolean() })
+        .optional(),
       backup: z.unknown().optional(),
       adoption: z.looseObject({ stage: z.string() }).optional(),
       phase: z.string().nullish(),
@@ -51,6 +55,7 @@ export const goalSchema = z.object({
       remedies: z.unknown().optional(),
       placement: z.unknown().optional(),
       risks: z.unknown().optional(),
+      upgradeRisks: z.unknown().optional(),
       otherObjects: z.array(z.unknown()).optional(),
       users: z
         .array(
@@ -191,7 +196,8 @@ function processOf(
     ? undefined
     : (processes[0]?.featureCompatibilityVersion ?? seriesOf(version));
   const tls = {
-    mode: database.model.security.tls.mode,
+    // Without a mode, Belay chooses it, and issues the certificates.
+    mode: inputs.isBelay && !hasTlsSetting(database.spec) ? null : database.model.security.tls.mode,
     certificateKeyFile: fileOf(inputs.certificates?.byGroup[group.name]) ?? null,
   };
   return {

@@ -37,8 +37,8 @@ test('each horizon has a connection string with its addresses', () => {
 test('a connection Secret can leave the password out, and still selects SCRAM', () => {
   const config = { processes: [{ hostname: 'db-0.test', args2_6: { net: { port: 27017 } } }] };
   expect(connectionData(config, 'db-svc.test', APP, 'pw', false)).toEqual({
-    'connectionString.standard': 'mongodb://db-0.test:27017/?authSource=admin&tls=true',
-    'connectionString.standardSrv': 'mongodb+srv://db-svc.test/?authSource=admin&tls=true',
+    'connectionString.standard': 'mongodb://db-0.test:27017/?authSource=admin&tls=false',
+    'connectionString.standardSrv': 'mongodb+srv://db-svc.test/?authSource=admin&tls=false',
     username: 'app',
   });
 });

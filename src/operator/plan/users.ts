@@ -117,7 +117,8 @@ export function connectionData(
     authSource: db,
     ...(password === undefined ? { authMechanism: 'MONGODB-X509' } : {}),
     ...(replicaSet === undefined ? {} : { replicaSet }),
-    tls: String(options.net?.tls?.mode !== 'disabled'),
+    // Without a mode, the members may have certificates of Belay's own CA, which the application does not trust.
+    tls: String((options.net?.tls?.mode ?? 'disabled') !== 'disabled'),
   });
   const copied = copyPassword ? password : undefined;
   const credentials =

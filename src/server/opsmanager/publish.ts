@@ -31,7 +31,7 @@ import { databaseName, readDeployment } from './deployment.ts';
 import { databaseOf, managerFor, ownObject, referenceProblems } from './objects.ts';
 import { operationProblems } from './processOperations.ts';
 import { nextRequests, sameAddress } from './processRequests.ts';
-import { atOrigin, type Translation, translate } from './translate.ts';
+import { atOrigin, documentFor, type Translation, translate } from './translate.ts';
 import { LOG_ROTATION, unsupportedChanges } from './unsupported.ts';
 import { withHashedPasswords } from './users.ts';
 
@@ -139,8 +139,9 @@ async function checkAdmission(
   translation: Translation,
   requests: readonly ProcessRequest[],
 ): Promise<readonly Problem[]> {
-  const { name, document, exactVersion, origins, users } = translation;
+  const { name, exactVersion, origins, users } = translation;
   const current = await ownObject(deps.store, project, 'MongoDB', name);
+  const document = documentFor(translation, current);
   checkSequence(project, translation, current);
   const conditions = { dryRun: true, by: null, manager: managerFor(project, 'MongoDB'), exactVersion };
   // Admission would describe another tenant's backup, so references come first.

@@ -38,7 +38,7 @@ import {
 } from './objects.ts';
 import { runRequests } from './processOperations.ts';
 import { automationStatus, observeProject, RAISE_FCV } from './status.ts';
-import { type Translation, translate } from './translate.ts';
+import { documentFor, type Translation, translate } from './translate.ts';
 
 const RETRY_REFUSED: Millis = waitingPeriod(30 * SECOND);
 
@@ -167,7 +167,7 @@ async function applyDeployment(
     const manager = managerFor(project, 'MongoDB');
     await applyDocument(deps, document, namespace, { dryRun: false, by: null, manager, exactVersion });
   };
-  await apply(translation.document);
+  await apply(documentFor(translation, await ownObject(deps.store, project, 'MongoDB', translation.name)));
   const stored = (await ownObjects(deps.store, project, 'MongoDBUser')).filter(
     (user) => databaseKeyOf(user).name === translation.name,
   );

@@ -5,9 +5,9 @@ import type { Problem } from '../../base/error.ts';
 import { type Secret, secret } from '../../base/secret.ts';
 import { checkSourceString } from '../../migration/source/connectionString.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
-import { memberX509Obstacle } from '../../model/kinds/security.ts';
+import { defaultTlsMode, memberX509Obstacle } from '../../model/kinds/security.ts';
 import { allowsShardRemoval, REMOVAL_NOT_ALLOWED } from '../../model/kinds/shards.ts';
-import { type Loose, textAt } from '../../model/schema/paths.ts';
+import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import { type Config, configSchema } from '../features/projects/config.ts';
 import { invalidConfig, parse } from '../features/projects/errors.ts';
 import type { ProcessAddress } from '../features/projects/projects.ts';
@@ -32,6 +32,8 @@ export interface Translation {
   readonly deployment: string;
   readonly document: Loose;
   readonly exactVersion: boolean;
+  /** No process has `net.tls.mode`; see `documentFor`. */
+  readonly lacksTlsMode: boolean;
   /** The content of the Secrets that `spec.adoption` and `spec.migration` name, by the Secret's name. */
   readonly secrets: Readonly<Record<string, Readonly<Record<string, Secret<string>>>>>;
   readonly origins: Origins;
@@ -81,6 +83,7 @@ export function translate(input: Loose, owner: Owner): Translation | null {
       spec: plain(spec),
     },
     exactVersion: config.belay.exactVersion === true,
+    lacksTlsMode: processes.every(({ args }) => args['net.tls.mode'] === undefined),
     secrets: {
       [adoptedKeySecret(owner)]: secretValues({ keyfile: config.belay.keyFile }),
       [migrationSourceSecret(owner)]: secretValues(config.belay.migrationSource),
@@ -91,6 +94,14 @@ export function translate(input: Loose, owner: Owner): Translation | null {
     featureCompatibilityVersion: fcv ?? null,
     warnings: context.warnings,
   };
+}
+
+/** The document to apply over `stored`. */
+export function documentFor({ document, lacksTlsMode }: Translation, stored: unknown): Loose {
+  if (!lacksTlsMode) return document;
+  const spec = mapAt(document, 'spec');
+  const security = { ...mapAt(spec, 'security'), tls: { mode: defaultTlsMode(spec, stored) } };
+  return { ...document, spec: { ...spec, security } };
 }
 
 /** A project can refer only to the key in its own config, not to other Secrets of its namespace. */
