@@ -28,6 +28,13 @@ const binaries = object({
 });
 export type Binaries = z.output<typeof binaries>;
 
+const agents = object({
+  version: text.describe('The version of the control plane.'),
+  outdated: list(text).describe("The earlier versions among the pods' agents."),
+  canDownload: flag.describe('An install source of each connected pod offers builds like those in use.'),
+});
+export type PodAgents = z.output<typeof agents>;
+
 const otherObject = object({
   kind: text,
   name: text,
@@ -63,9 +70,11 @@ const belay = mongodbStatusSchema
     conditions: shape.conditions.optional(),
     memberStates: list(memberStatusSchema.pick(SUMMARY)).optional(),
     binaries,
+    agents: agents.optional(),
     users: list(user),
     risks: risksSchema.optional(),
     placement: risksSchema.optional(),
+    upgradeRisks: risksSchema.optional(),
     otherObjects: list(otherObject).optional(),
   });
 

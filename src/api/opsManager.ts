@@ -159,7 +159,11 @@ export const PROJECT = routes('Project', {
     route: 'PUT belay/risks',
     summary: 'Report the risks seen in Kubernetes, for warnings and notifications',
     role: 'operator',
-    body: z.object({ risks: risksSchema, placement: risksSchema.optional() }),
+    body: z.object({
+      risks: risksSchema,
+      placement: risksSchema.optional(),
+      upgradeRisks: risksSchema.optional(),
+    }),
     responses: { 204: ['Stored'] },
   },
   exportRecoveryRecord: {

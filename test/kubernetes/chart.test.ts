@@ -317,7 +317,7 @@ test('B5.1 a database in another namespace outlives an upgrade and a reinstallat
     '--set=image=next',
     '--dry-run=server',
   ]);
-  expect(next).toContain(`--image=${setting('BELAY_TEST_IMAGE')}`);
+  expect(next).toContain('--image=next');
 
   await belay.uninstall();
   await team.kubectl('wait', 'secret/belay-credentials', '--for=delete', '--timeout=2m');

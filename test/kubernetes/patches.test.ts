@@ -86,7 +86,7 @@ describe.runIf(ownCluster())('automatic patches', () => {
     await belay.patch('mdb/orders', { spec: { timing: { patchDelay: '0s', patchObservation: '3s' } } });
     const status = await untilPatch('Current', NEW);
     expect(status).toMatchObject({ version: NEW, runningVersions: [NEW] });
-    expect(String(status?.['warnings'])).not.toContain('could not provide');
+    expect(String(status?.['warnings'])).not.toContain('chose instead of');
     expect((await belay.get('mdb/orders')).spec).toMatchObject({ version: OLD });
     expect((await belay.get('pod/orders-0')).metadata.uid).toBe(uid);
   });

@@ -3,61 +3,99 @@
 /** `helm upgrade` from the chart and image of a release, with the manual's commands. */
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
+import { listAt, textAt } from '../../src/model/schema/paths.ts';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
+import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { loadRelease } from '../support/kubernetes/image.ts';
-import { CHART, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
-import { helm, kubectl, until } from '../support/kubernetes/kubectl.ts';
+import { CHART, Installation, mongodb, primaryPod, SMALL } from '../support/kubernetes/installation.ts';
+import { helm, kubectl, setting, until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
-import type { Release } from '../support/release.ts';
+import { FIRST_CHART, PREVIOUS_RELEASE, type Release } from '../support/release.ts';
 
-const FROM = (process.env['BELAY_TEST_RELEASE'] ?? '0.6.0,0.5.0,0.4.0,0.3.0,0.2.0').split(',') as Release[];
+const LIMIT = { timeout: 1_500_000 };
 
-test.runIf(ownCluster()).each(FROM)(
-  'an upgrade from %s keeps the data, secrets and addresses, and restarts no member',
-  { timeout: 1_200_000 },
-  async (release) => {
-    const ignoresStatic = release.startsWith('0.2.0');
-    const { image, chart } = await loadRelease(ownCluster()!, release);
-    const id = randomBytes(2).toString('hex');
-    const [belay, team] = [new Installation(`upgrade-${id}`), new Installation(`team-${id}`)];
-    const shell = new Shell(belay.namespace);
-    const applyCrds = (from: string) =>
-      kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${from}/crds`]);
-    onTestFinished(async () => {
-      shell.remove();
-      await applyCrds(CHART);
-      await belay.remove();
-      await team.remove();
-    });
-    for (const { namespace } of [belay, team]) {
-      await kubectl(['create', 'namespace', namespace]);
-      await kubectl(['label', 'namespace', namespace, 'pod-security.kubernetes.io/enforce=restricted']);
-    }
-    await applyCrds(chart);
-    const values = {
-      ...SMALL,
-      image,
-      watchNamespaces: [team.namespace],
-      projectNamespaces: [team.namespace],
-    };
-    await helm(
-      ['install', 'belay', chart, '-n', belay.namespace, '--skip-crds', '--values=-', '--wait'],
-      JSON.stringify(values),
+const applyCrds = (chart: string) =>
+  kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${chart}/crds`]);
+
+/** A release's chart in one namespace, which manages the databases of another. */
+async function install(release: Release) {
+  const { image, chart } = await loadRelease(ownCluster()!, release);
+  const id = randomBytes(2).toString('hex');
+  const [belay, team] = [new Installation(`upgrade-${id}`), new Installation(`team-${id}`)];
+  const shell = new Shell(belay.namespace);
+  onTestFinished(async () => {
+    shell.remove();
+    await applyCrds(CHART);
+    await belay.remove();
+    await team.remove();
+  });
+  for (const { namespace } of [belay, team]) {
+    await kubectl(['create', 'namespace', namespace]);
+    await kubectl(['label', 'namespace', namespace, 'pod-security.kubernetes.io/enforce=restricted']);
+  }
+  await applyCrds(chart);
+  const values = { ...SMALL, image, watchNamespaces: [team.namespace], projectNamespaces: [team.namespace] };
+  await helm(
+    ['install', 'belay', chart, '-n', belay.namespace, '--skip-crds', '--values=-', '--wait'],
+    JSON.stringify(values),
+  );
+
+  const pods = async (name: string) =>
+    (await team.list('pods')).filter(({ metadata }) => new RegExp(`^${name}-\\d$`).test(metadata.name));
+  const problem = (name: string, code: string, text = '') =>
+    until(`${name} to have the problem ${code}: ${text}`, async () =>
+      listAt((await team.get(`mdb/${name}`)).status, 'problems').find(
+        (one) => textAt(one, 'code') === code && textAt(one, 'message')?.includes(text),
+      ),
     );
+  return {
+    belay,
+    team,
+    pods,
+    problem,
+    async upgradeByManual(): Promise<void> {
+      for (const command of clusterCommands('docs/tasks/kubernetes.md', 'Upgrade'))
+        await shell.check(command);
+    },
+    async runRemedy(name: string, code: string): Promise<void> {
+      await shell.run(textAt(listAt(await problem(name, code), 'remedies')[0], 'command') ?? 'false');
+    },
+    async untilImage(name: string, wanted: string): Promise<void> {
+      const hasImage = async () =>
+        (await pods(name)).every(({ spec }) => textAt(listAt(spec, 'containers')[0], 'image') === wanted);
+      await until(`the pods of ${name} to get ${wanted}`, hasImage, 600_000);
+      await team.phase(`mdb/${name}`, 'Running');
+    },
+  };
+}
+
+async function startWriter(team: Installation, name: string) {
+  const client = await team.connect(await team.addUser(name));
+  const writer = await MajorityWriter.start(client, 200);
+  onTestFinished(() => writer.close());
+  return { client, writer };
+}
+
+test.runIf(ownCluster())(
+  'an upgrade keeps the data, secrets and addresses, and replaces the pods that can go without an interruption',
+  LIMIT,
+  async () => {
+    const { belay, team, pods, problem, upgradeByManual, runRemedy, untilImage } =
+      await install(PREVIOUS_RELEASE);
+    const image = setting('BELAY_TEST_IMAGE');
+    // The window never opens during the test.
+    const hour = (new Date().getUTCHours() + 12) % 24;
     await team.apply(
-      mongodb('orders', { podSpec: { memory: '2Gi' } }),
-      // 0.2.0 ignores the annotation, and substitutes the version.
+      mongodb('orders', { maintenance: { windows: [{ cron: `0 ${hour} * * *`, duration: '1h' }] } }),
       {
-        ...mongodb('single', { type: 'Standalone', ...(ignoresStatic && { version: '8.0.5' }) }),
+        ...mongodb('single', { type: 'Standalone' }),
         metadata: { name: 'single', annotations: { 'mongodb.com/v1.architecture': 'static' } },
       },
     );
     await team.phase('mdb/orders', 'Running');
     await team.phase('mdb/single', 'Running');
-    const connection = await team.addUser('orders');
-    const writer = await MajorityWriter.start(await team.connect(connection), 200);
-    onTestFinished(() => writer.close());
+    const { client, writer } = await startWriter(team, 'orders');
 
     const print = (where: Installation, kinds: string, fields: string): Promise<string> =>
       where.kubectl(
@@ -70,47 +108,111 @@ test.runIf(ownCluster()).each(FROM)(
       .map(({ metadata }) => metadata.name)
       .filter((name) => !name.endsWith('-recovery-record'))
       .join(' ');
+    const own =
+      'secret/belay-master-key secret/belay-tls secret/belay-credentials cm/belay-ca cm/belay-project';
     const kept = () =>
       Promise.all([
-        print(
-          belay,
-          'secret/belay-master-key secret/belay-tls secret/belay-credentials cm/belay-ca cm/belay-project',
-          '{.data}',
-        ),
+        print(belay, own, '{.data}'),
         print(team, `secrets ${secrets}`, '{.data}'),
         print(team, 'cm/belay-ca cm/belay-project', '{.data}'),
         ...[belay, team].map((where) => print(where, 'services,pvc', '{.spec.clusterIP}')),
-        print(team, 'statefulsets', '{.spec.template} {.status.updateRevision}'),
-        team.processes('orders'),
         team.processes('single'),
       ]);
-    const before = await kept();
+    const [before, members] = [await kept(), await team.processes('orders')];
 
-    for (const command of clusterCommands('docs/tasks/kubernetes.md', 'Upgrade')) await shell.check(command);
-    // 0.2.0 does not write the field.
-    for (const name of ['orders', 'single']) {
-      await team.kubectl(
-        'wait',
-        `mdb/${name}`,
-        `--for=jsonpath={.status.architecture.mode}=${name === 'single' && !ignoresStatic ? 'static' : 'non-static'}`,
-        '--timeout=5m',
-      );
-      await team.kubectl('wait', `secret/${name}-recovery-record`, '--for=create', '--timeout=5m');
-    }
-    await team.addUser('single');
-    await team.phase('mdb/orders', 'Running');
-    expect(await kept()).toEqual(before);
-    const warnings = String((await team.phase('mdb/single', 'Running')).status?.['warnings']);
-    expect(/static is not in effect.*the members run MongoDB 8\.0\./.test(warnings), warnings).toBe(
-      ignoresStatic,
+    await upgradeByManual();
+    await until('the rollout to wait for its window', async () =>
+      (await team.get('mdb/orders')).status?.message?.includes('the next maintenance window'),
     );
-    expect(warnings.includes('defaults of Belay 0.2.0')).toBe(release === '0.2.0');
-    // The second upgrade leaves out the API key's copy, which the first one marked to be kept.
-    await belay.upgrade();
-    await belay.cli('wait', 'mongodb', 'orders', '-n', team.namespace, '--for', 'Ready', '--timeout', '5m');
-    expect(await kept()).toEqual(before);
+    await problem('single', 'AgentsOutdated', 'interrupts the database');
+    expect(await team.processes('orders')).toEqual(members);
 
-    await until('an eviction', async () => (await team.evict('orders-2')) === null);
+    const primary = await primaryPod(client);
+    await team.patch('mdb/orders', { spec: { maintenance: null } });
+    await untilImage('orders', image);
+    const created = (pod: unknown): string => textAt(pod, 'metadata', 'creationTimestamp') ?? '';
+    const last = (await pods('orders')).toSorted((a, b) => created(a).localeCompare(created(b))).at(-1);
+    expect(last?.metadata.name).toBe(primary);
+    expect(await kept()).toEqual(before);
+    await writer.proceeds();
+    expect((await writer.stop()).lost).toBe(0);
+
+    await runRemedy('single', 'AgentsOutdated');
+    await untilImage('single', image);
+
+    const replaced = [await team.processes('orders'), await team.processes('single')];
+    await belay.upgrade({ operator: { extraArgs: ['--image=localhost/missing:1'] } });
+    for (const name of ['orders', 'single']) await problem(name, 'AgentsOutdated', 'cannot be checked');
+    await helm(['rollback', 'belay', '-n', belay.namespace, '--wait']);
+    await until('the problem to end', async () =>
+      (await team.list('mdb')).every(({ status }) => !JSON.stringify(status).includes('AgentsOutdated')),
+    );
+    expect([await team.processes('orders'), await team.processes('single')]).toEqual(replaced);
+
+    // The cluster reaches no download site.
+    await team.apply(mongodb('fresh', { members: 1, version: '8.0.5' }));
+    await until('fresh to wait for its build', async () =>
+      (await team.get('mdb/fresh')).status?.message?.includes('8.0.5 and cannot install it'),
+    );
+    await team.patch('mdb/fresh', { spec: { version: '8.0.23' } });
+    await team.phase('mdb/fresh', 'Running');
+    const tlsMode = async (name: string): Promise<string> => {
+      const { parsed } = await (await team.connect(await team.addUser(name)))
+        .db('admin')
+        .command({ getCmdLineOpts: 1 });
+      return parsed.net.tls.mode;
+    };
+    expect([await tlsMode('fresh'), await tlsMode('single')]).toEqual(['preferTLS', 'disabled']);
+
+    // The user's certificates replace those that Belay has issued.
+    const ca = await makeCertificate('ca');
+    const stringData = await tlsFiles(ca, { names: [`*.fresh-svc.${team.namespace}.svc.cluster.local`] });
+    await team.apply({
+      apiVersion: 'v1',
+      kind: 'Secret',
+      metadata: { name: 'fresh-cert' },
+      stringData: { ...stringData, 'ca.crt': ca.cert },
+    });
+    await team.patch('mdb/fresh', { spec: { security: { tls: { enabled: true } } } });
+    await team.phase('mdb/fresh', 'Running');
+    await team.connect('fresh-fresh-app-admin', { ca: ca.cert });
+  },
+);
+
+test.runIf(ownCluster())(
+  `pods of ${FIRST_CHART} stop the upgrade, and reach this release through ${PREVIOUS_RELEASE}`,
+  LIMIT,
+  async () => {
+    const { belay, team, problem, upgradeByManual, runRemedy, untilImage } = await install(FIRST_CHART);
+    const previous = await loadRelease(ownCluster()!, PREVIOUS_RELEASE);
+    const upgradeTo = async (chart: string, ...flags: readonly string[]): Promise<void> => {
+      await applyCrds(chart);
+      await helm(['upgrade', 'belay', chart, '-n', belay.namespace, '--reset-then-reuse-values', ...flags]);
+    };
+    // That release runs another build in the place of this one.
+    await team.apply(mongodb('orders', { members: 1, version: '8.0.5' }));
+    await team.phase('mdb/orders', 'Running');
+    const { writer } = await startWriter(team, 'orders');
+    await upgradeTo(previous.chart, `--set=image=${previous.image}`, '--wait');
+    await team.kubectl('wait', 'secret/orders-recovery-record', '--for=create', '--timeout=5m');
+    const before = await team.processes('orders');
+
+    await upgradeTo(CHART, `--set=image=${setting('BELAY_TEST_IMAGE')}`);
+    await until('the refusal to show in the status', async () =>
+      /does not start.*helm rollback/s.test(String((await team.get('mdb/orders')).status?.['warnings'])),
+    );
+    await helm(['rollback', 'belay', '-n', belay.namespace, '--wait']);
+    expect(await team.processes('orders')).toEqual(before);
+    await upgradeTo(previous.chart, `--set=database.image=${previous.image}`, '--wait');
+    await untilImage('orders', previous.image);
+
+    await upgradeByManual();
+    await problem('orders', 'AgentsOutdated', 'is pinned');
+    await runRemedy('orders', 'OtherBuild');
+    await belay.upgrade({ database: { image: '' } });
+    await problem('orders', 'AgentsOutdated', 'interrupts the database');
+    await runRemedy('orders', 'AgentsOutdated');
+    await untilImage('orders', setting('BELAY_TEST_IMAGE'));
     await writer.proceeds();
     expect((await writer.stop()).lost).toBe(0);
   },

@@ -1,6 +1,6 @@
 // @module-tag exclusive
 // @module-tag upgrade
-/** An installation of the second build of 0.2.0 is upgraded, moves to Vault and moves back. */
+/** An installation of the previous release is upgraded, moves to Vault and moves back. */
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
@@ -9,12 +9,13 @@ import { loadRelease } from '../support/kubernetes/image.ts';
 import { CHART, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
 import { helm, kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { startVault } from '../support/kubernetes/vault.ts';
+import { PREVIOUS_RELEASE } from '../support/release.ts';
 
 test.runIf(ownCluster())(
-  'B2.13 an upgrade, a move to Vault and the way back restart no member',
+  'B2.13 an upgrade, a move to Vault and the way back do not restart a single member',
   { timeout: 1_200_000 },
   async () => {
-    const { image, chart } = await loadRelease(ownCluster()!, '0.2.0-d9a6a3c');
+    const { image, chart } = await loadRelease(ownCluster()!, PREVIOUS_RELEASE);
     const id = randomBytes(2).toString('hex');
     const [belay, team] = [new Installation(`vault-${id}`), new Installation(`team-${id}`)];
     onTestFinished(async () => {

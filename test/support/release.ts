@@ -24,8 +24,8 @@ export type Release = keyof typeof COMMITS;
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 /** The release whose agents and documented interfaces this one works with. */
 export const PREVIOUS_RELEASE: Release = '0.7.0';
-/** The releases that have a Helm chart. */
-export const CHART_RELEASES: readonly Release[] = RELEASES.filter((release) => release !== '0.1.0');
+/** The first release with a Helm chart, whose CRDs and pod volumes are the oldest. */
+export const FIRST_CHART: Release = '0.2.0';
 
 const CACHE = path.join(
   process.env['XDG_CACHE_HOME'] ?? path.join(os.homedir(), '.cache'),

@@ -119,8 +119,7 @@ operator:
   podSecurityContext: {}
 
 database:
-  # The image of database pods. Empty: `image` at the first installation, so that an upgrade restarts no member.
-  # `helm template` does not know that image, so set this with it.
+  # Pins the image of database pods. Empty: they follow `image`, one member at a time, unless that would interrupt a database.
   image: ""
   # Merged into every database pod. The container's name is mongodb-enterprise-database.
   podTemplate: {}

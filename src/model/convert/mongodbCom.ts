@@ -173,7 +173,11 @@ function convertVersion({ version, featureCompatibilityVersion: fcv }: Spec, con
     conversion.set('version', version);
     return;
   }
-  const message = `${version} runs as the best available Percona Server or MongoDB Community build of series ${series}`;
+  const build =
+    conversion.target === 'hosts'
+      ? `the best available Percona Server or MongoDB Community build of series ${series}`
+      : `MongoDB Community ${version.split('-')[0]}`;
+  const message = `${version} runs as ${build}`;
   conversion.set('version', series, 'version');
   if (conversion.target !== 'opsManager') conversion.warn('version', message);
 }

@@ -329,6 +329,8 @@ const WARNINGS = {
   }),
   ...group({ ...WARNING, category: 'Configuration' }, {
     SpecWarning: 'A field of the spec has no effect, or a risky one.',
+    AgentsOutdated: ['The pods or Zerops runtimes cannot get the current agent.', { alert: 'UnsafeSetting', delay: HOUR }],
+    OtherBuild: ['The pods run a build that an earlier release chose instead of spec.version.', { alert: 'UnsafeSetting', delay: HOUR }],
     NotEnforced: 'A field of the spec is not in effect on the running members.',
     ResourcesNotLimited: ['A host cannot limit the CPU and memory of its members.', { reason: 'NotEnforced', severity: 'info' }],
     MemorySize: 'spec.resources.memory does not suit the hosts.',

@@ -8,6 +8,8 @@ import { warningText } from './statusProblem.ts';
 export const RISKS_ANNOTATION = 'belay.dev/risks';
 /** Likewise, those of its placement, which are only warnings. */
 export const PLACEMENT_ANNOTATION = 'belay.dev/placement-risks';
+/** Likewise, what its pods keep from an earlier release. */
+export const UPGRADE_ANNOTATION = 'belay.dev/upgrade-risks';
 export const MAX_RISKS = 20;
 
 const text = z.string().max(2_000);

@@ -8,14 +8,14 @@ import { keyOf } from '../../engine/informer.ts';
 import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.ts';
 import type { NewEvent, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
-import { PLACEMENT_ANNOTATION, type Risk, type RiskCode, risksOf } from '../../model/kinds/risk.ts';
+import { PLACEMENT_ANNOTATION, type Risk, risksOf, UPGRADE_ANNOTATION } from '../../model/kinds/risk.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import { withPatch } from '../plan/core/activity/patch.ts';
 import { withLeavingShards } from '../plan/core/activity/shardRemoval.ts';
 import type { Plan, Step, StepResult } from '../plan/core/decisions.ts';
 import { views } from '../plan/core/interpret.ts';
-import { type ProblemDraft, problemsOf } from '../plan/core/problems.ts';
+import { type PlainCode, type ProblemDraft, problemsOf } from '../plan/core/problems.ts';
 import { initialState, isInfrastructure } from '../plan/core/state.ts';
 import type { Disruption } from '../plan/core/stepDefinition.ts';
 import type { Desired, State } from '../plan/core/types.ts';
@@ -148,6 +148,9 @@ function report(
   const warnings = [
     ...riskProblems('DataAtRisk', risksOf(object.metadata.annotations)),
     ...riskProblems('Placement', risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION)),
+    ...risksOf(object.metadata.annotations, UPGRADE_ANNOTATION).flatMap((risk) =>
+      riskProblems(risk.reason === 'OtherBuild' ? 'OtherBuild' : 'AgentsOutdated', [risk]),
+    ),
     ...diskWarnings(plannerInput, diskReportOf(object.metadata.annotations)),
     ...recordWarnings(object.metadata.annotations[RECORD_FAILURE_ANNOTATION]),
     ...recordNoteProblems(desired.namespace, object.metadata.annotations[RECORD_NOTES_ANNOTATION]),
@@ -211,7 +214,7 @@ const mayLeave = (user: UserObject, desired: Desired, state: State): boolean =>
   user.object.metadata.finalizers.includes(USER_FINALIZER) &&
   (desired.deleting !== null || !state.users.some((applied) => applied.uid === user.desired.uid));
 
-const riskProblems = (code: RiskCode, risks: readonly Risk[]): readonly ProblemDraft[] =>
+const riskProblems = (code: PlainCode, risks: readonly Risk[]): readonly ProblemDraft[] =>
   risks.map(({ object, message, remedies }) => ({
     code,
     subject: object,

@@ -29,7 +29,15 @@ async function statusWith(remedies: unknown) {
     holds: [],
     outcome: pending('StatefulSetNotReady', 'not ready'),
   } as never);
-  const scope = new Scope({ clusterDomain: 'cluster.local', pods: {} } as Context, resourceOf(), () => {});
+  const pods: Context['pods'] = { image: 'belay', imagePullSecrets: [], template: {} };
+  const scope = new Scope(
+    {
+      clusterDomain: 'cluster.local',
+      pods,
+    } as Context,
+    resourceOf(),
+    () => {},
+  );
   Object.assign(scope, { related: () => [], get: () => undefined, setFinalizer: async () => {} });
   await reconcileMongoDB(scope);
   return scope.status;

@@ -8,7 +8,7 @@ import { ApiError, hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { architectureOf, staticProblems } from '../plan/architecture.ts';
 import { existingShards, hostnamesOf, otherDeployment, roleId } from '../plan/automationConfig.ts';
-import { buildsInUse, versionReport, withPublishedVersion } from '../plan/binaries.ts';
+import { buildsInUse, runningVersions, substituteRisks, withPublishedVersion } from '../plan/binaries.ts';
 import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
 import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
@@ -33,6 +33,7 @@ import { DELETION_HELD } from './deletion.ts';
 import { copyDiagnosis } from './diagnosis.ts';
 import { provideScratch } from './drills.ts';
 import { readMigrationSource } from './migration.ts';
+import { choosePodImage } from './podImage.ts';
 import { decodeSecret, type Reader } from './reader.ts';
 import { readWithRecord } from './recoveryRecord.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
@@ -110,13 +111,15 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   if (!isBelay)
     await scope.saveStatus({ configuredSettings: unlessEmpty(configuredSettings(database, false)) });
   let observed = await observe(scope, project, stored.config);
-  reportVersions(scope, database, observed);
+  scope.status['runningVersions'] = runningVersions(database, observed.goal);
   const isStatic = architecture.status.mode === 'static';
   const agent = { isBelay, projectId: project.id, baseUrl, caConfigMap, isStatic };
+  const chosen = await choosePodImage(scope, database, agent, observed);
+  const pods = { ...context.pods, image: chosen.image };
   const templates = new Map(
     (isStatic ? database.groups : []).map((group) => [
       group.name,
-      mapAt(statefulSetOf(database, group, context.pods, agent).spec, 'template'),
+      mapAt(statefulSetOf(database, group, pods, agent).spec, 'template'),
     ]),
   );
   const build = await staticBuild(
@@ -142,10 +145,10 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     const users = scope.related('MongoDBUser', idOf(resource));
     await scope.asLeader(project).publish(withDeclaredUsers(config, resource, users), stored);
     observed = await observe(scope, project, config);
-    reportVersions(scope, database, observed);
   }
+  scope.upgradeRisks = [...chosen.risks, ...substituteRisks(database, observed)];
 
-  const plan = planWorkloads(database, context.pods, agent, observed);
+  const plan = planWorkloads(database, pods, agent, observed);
   copyDiagnosis(scope, observed.goal);
   await reportEmptyStart(scope);
   scope.warnings.push(...plan.warnings);
@@ -171,6 +174,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     const hasCause = plan.outcome.phase === 'Failed' || plan.notReady.some(({ errors }) => errors.length > 0);
     return (await creationFailure(scope, observed)) ?? (hasCause ? undefined : rollout) ?? plan.outcome;
   }
+  if (chosen.waiting !== undefined) return chosen.waiting;
   for (const group of database.groups)
     await scope.writeSecret(pemSecret(group), filesOf(certificates, group));
   Object.assign(scope.status, achieved(database, observed), {
@@ -181,12 +185,6 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   return resource.metadata.deletionTimestamp === undefined
     ? plan.outcome
     : { ...plan.outcome, message: DELETION_HELD };
-}
-
-function reportVersions(scope: Scope, database: Database, observed: Observed): void {
-  const { runningVersions, warnings } = versionReport(database, observed);
-  scope.status['runningVersions'] = runningVersions;
-  scope.warnings.push(...warnings);
 }
 
 /** For a MongoDB that has not been deployed. What Ops Manager's rules refuse, Belay's refuse too. */

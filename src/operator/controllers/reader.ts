@@ -40,7 +40,13 @@ export interface Context {
   /** See `isApplied`. */
   readonly accepted: Map<string, string>;
   /** The deletions that endanger the chart's control plane: as last seen, and as they are now. */
-  readonly release?: { readonly risks: readonly Risk[]; findRisks(): Promise<readonly Risk[]> } | undefined;
+  readonly release?:
+    | {
+        readonly risks: readonly Risk[];
+        readonly failure?: string | undefined;
+        findRisks(): Promise<readonly Risk[]>;
+      }
+    | undefined;
 }
 
 export const decodeSecret = (secret: Content | undefined): StringMap =>

@@ -59,6 +59,7 @@ async function report(scope: Scope): Promise<readonly Risk[]> {
     ...((isOwnServer && context.release?.risks) || []),
   ].slice(0, MAX_RISKS);
   const before = resource.status?.risks ?? [];
+  if (isOwnServer && context.release?.failure) scope.warnings.push(context.release.failure);
   scope.warnings.unshift(...risks.map((risk) => riskWarning('DataAtRisk', risk)));
   if (risks.length + before.length > 0) {
     const reasons = before.map((risk) => risk.reason);
@@ -94,10 +95,14 @@ async function notify(
   const known = project.knownRisks;
   // Without the members' votes, the placement is unknown, and no reason for a request.
   const knownPlacement = scope.status['memberStates'] && known.placement;
-  if (equalValues([known.risks ?? risks, knownPlacement ?? placement], [risks, placement])) return;
+  const { upgradeRisks } = scope;
+  const hasUpgradeRisks =
+    upgradeRisks === undefined || equalValues(known.upgradeRisks ?? upgradeRisks, upgradeRisks);
+  if (hasUpgradeRisks && equalValues([known.risks ?? risks, knownPlacement ?? placement], [risks, placement]))
+    return;
   await scope
     .asLeader(project)
-    .belay('PUT belay/risks', { body: { risks, placement } })
+    .belay('PUT belay/risks', { body: { risks, placement, upgradeRisks } })
     .catch(ignoreNotFound)
     .catch((error) => scope.context.log.warn('cannot report risks', { error: messageOf(error) }));
 }

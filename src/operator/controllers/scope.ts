@@ -4,6 +4,7 @@ import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import type { BelayObject } from '../../model/index.ts';
+import type { Risk } from '../../model/kinds/risk.ts';
 import type { Loose } from '../../model/schema/paths.ts';
 import { ApiError, hasStatus, messageOf } from '../http.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
@@ -43,6 +44,8 @@ export class Scope extends Reader {
   /** Fields to change in the status; undefined removes one. */
   readonly status: Record<string, unknown> = {};
   readonly warnings: string[] = [];
+  /** What a MongoDB's pods keep from an earlier release. Undefined if the reconcile ended before that was known. */
+  upgradeRisks: readonly Risk[] | undefined;
 
   constructor(context: Context, resource: Resource, dependOn: (key: string) => void) {
     super(context, dependOn);

@@ -27,7 +27,8 @@ export class Project {
   readonly id: string;
   readonly name: string;
   /** The risks that the control plane had at the last call of `goal`. */
-  knownRisks: { readonly risks?: unknown; readonly placement?: unknown } = {};
+  knownRisks: { readonly risks?: unknown; readonly placement?: unknown; readonly upgradeRisks?: unknown } =
+    {};
   readonly #client: OpsManagerClient;
   /** The agent key that came with a new project, or that was created and may not be stored yet. */
   #agentKey: string | undefined;
@@ -112,7 +113,7 @@ export class Project {
   async goal(): Promise<Goal> {
     const goal = goalSchema.safeParse(await this.call('GET', 'automationStatus'));
     if (!goal.success) throw new Error('The automationStatus response is malformed');
-    this.knownRisks = { risks: goal.data.belay?.risks, placement: goal.data.belay?.placement };
+    this.knownRisks = goal.data.belay ?? {};
     return goal.data;
   }
 

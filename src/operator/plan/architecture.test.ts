@@ -3,7 +3,14 @@ import { database, object, resourceOf } from '../../../test/support/operator.ts'
 import { type Loose, mapAt } from '../../model/schema/paths.ts';
 import { ARCHITECTURE_ANNOTATION, architectureOf } from './architecture.ts';
 import type { Goal } from './automationConfig.ts';
-import { buildFor, buildsInUse, imageRefusal, versionReport, withPublishedVersion } from './binaries.ts';
+import {
+  buildFor,
+  buildsInUse,
+  imageRefusal,
+  runningVersions,
+  substituteRisks,
+  withPublishedVersion,
+} from './binaries.ts';
 import { checkResult } from './imageCheck.ts';
 import { merge } from './merge.ts';
 import type { KubeObject } from './objects.ts';
@@ -105,12 +112,12 @@ test.each([
   ['8.0.23-ent', '8.0.23', undefined, 0],
   ['8.0.5', '8.0.23', ['8.0.23'], 1],
   ['8.0.32', '8.0.32', ['8.0.23'], 0],
-])('8.0.23 runs for spec.version %s and the target %s', (version, target, runningVersions, warnings) => {
-  const report = versionReport(database({ version }), {
-    config: { processes: [{ version }] },
-    goal: goalOf(['8.0.23'], target),
-  });
-  expect([report.runningVersions, report.warnings.length]).toEqual([runningVersions, warnings]);
+])('8.0.23 runs for spec.version %s and the target %s', (version, target, running, risks) => {
+  const goal = goalOf(['8.0.23'], target);
+  expect(runningVersions(database({ version }), goal)).toEqual(running);
+  expect(substituteRisks(database({ version }), { config: { processes: [{ version }] }, goal })).toHaveLength(
+    risks,
+  );
 });
 
 test('a check pod that cannot run its script is a failure, and not an empty image', () => {

@@ -1,10 +1,12 @@
 /** The MongoDB builds that the members run, that a static image must have, and that the automation config names. */
 
+import type { Risk } from '../../model/kinds/risk.ts';
 import { compareVersions, seriesOf } from '../../model/mongodb/series.ts';
 import { type Loose, textAt } from '../../model/schema/paths.ts';
 import type { Goal } from './automationConfig.ts';
 import type { Database } from './database.ts';
 import { type KubeObject, STATEFULSET_LABEL } from './objects.ts';
+import { objectOf, patchRemedy } from './risks.ts';
 import type { AutomationConfig, Pod } from './shapes.ts';
 import { STATIC_LABEL } from './statefulSet.ts';
 import { failed, type Outcome } from './status.ts';
@@ -96,26 +98,22 @@ export function withPublishedVersion(
   };
 }
 
-/** `status.runningVersions` while a member runs another release than spec.version, and a warning if that is to stay. */
-export function versionReport(
-  { spec: { version } }: Database,
+/** The value of `status.runningVersions`, which exists while a member runs another release than spec.version. */
+export function runningVersions({ spec }: Database, { belay }: Goal): readonly string[] | undefined {
+  const running = belay?.binaries?.running ?? [];
+  return running.every((build) => isBuildOf(spec.version, build)) ? undefined : running;
+}
+
+/** Before 0.8.0, pods that could not download spec.version got another build, which they keep. */
+export function substituteRisks(
+  { resource, spec: { version } }: Database,
   { config, goal }: Omit<VersionInputs, 'pods'>,
-): { readonly runningVersions: readonly string[] | undefined; readonly warnings: readonly string[] } {
+): readonly Risk[] {
   const { running = [], target } = goal.belay?.binaries ?? {};
-  const isPublished = config.processes?.[0]?.version === version;
-  const isPatched = goal.belay?.patch !== undefined;
-  const isSubstitute =
-    isPublished &&
-    !isPatched &&
-    target !== undefined &&
-    running.includes(target) &&
-    !isBuildOf(version, target);
-  return {
-    runningVersions: running.every((build) => isBuildOf(version, build)) ? undefined : running,
-    warnings: isSubstitute
-      ? [
-          `spec.version: the members run MongoDB ${target}, because the pods could not provide ${version} when it was applied; set spec.version to ${target}`,
-        ]
-      : [],
-  };
+  const isSettled = config.processes?.[0]?.version === version && goal.belay?.patch === undefined;
+  if (!isSettled || target === undefined || !running.includes(target) || isBuildOf(version, target))
+    return [];
+  const message = `the members run MongoDB ${target}, which an earlier release of Belay chose instead of ${version}`;
+  const remedy = patchRemedy(resource, 'declare the build that runs', { version: target });
+  return [{ reason: 'OtherBuild', object: objectOf(resource), message, remedies: [remedy] }];
 }

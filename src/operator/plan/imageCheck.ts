@@ -2,7 +2,7 @@
 import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import type { ImageContents } from './architecture.ts';
 import { hashOf } from './certificates.ts';
-import { type KubeObject, MANAGED_BY_LABEL, type Manifest, OPERATOR, ownedBy } from './objects.ts';
+import { MANAGED_BY_LABEL, type Manifest, OPERATOR, ownedBy } from './objects.ts';
 import { podErrors } from './pods.ts';
 import type { Pod, Resource } from './shapes.ts';
 import { databaseContainer } from './statefulSet.ts';
@@ -26,10 +26,8 @@ const POD_FIELDS = [
   'runtimeClassName',
 ];
 
-export const checkPodName = ({ metadata }: KubeObject): string => `${metadata.name}-image-check`;
-
 /** It has none of the template's labels, by which Services select members. `resources` default to small ones. */
-export function checkPodOf(resource: Resource, template: Loose, resources?: unknown): Manifest {
+export function checkPodOf(resource: Resource, name: string, template: Loose, resources?: unknown): Manifest {
   const { image, imagePullPolicy, securityContext, env } = databaseContainer(template);
   const container = {
     name: CONTAINER,
@@ -50,7 +48,7 @@ export function checkPodOf(resource: Resource, template: Loose, resources?: unkn
     terminationGracePeriodSeconds: 1,
     containers: [container],
   };
-  const header = ownedBy(resource, 'Pod', checkPodName(resource));
+  const header = ownedBy(resource, 'Pod', name);
   const attempt = hashOf(JSON.stringify([template, resource.metadata.generation]));
   const labels = { [MANAGED_BY_LABEL]: OPERATOR, [CHECK_LABEL]: attempt };
   return { ...header, metadata: { ...header.metadata, labels }, spec };
@@ -62,7 +60,10 @@ export const checking = (image: string, detail?: string): Outcome =>
     [`Checking which versions of MongoDB the image ${image} has`, detail].filter(Boolean).join(': '),
   );
 
-export function checkResult(pod: Pod, image: string): ImageContents | Outcome {
+/** `cause` says why a pod that is still pending cannot start. */
+export type CheckResult = ImageContents | (Outcome & { readonly cause?: string | undefined });
+
+export function checkResult(pod: Pod, image: string): CheckResult {
   const own = pod.status?.containerStatuses?.find(({ name }) => name === CONTAINER);
   const { exitCode, reason, message } = own?.state?.terminated ?? {};
   if (exitCode === 0) {
@@ -73,8 +74,10 @@ export function checkResult(pod: Pod, image: string): ImageContents | Outcome {
       mongos: versionsOf(/(?<=^mongos version v)\S+/gm),
     };
   }
-  if (exitCode === undefined && pod.status?.phase !== 'Failed')
-    return checking(image, podErrors(pod)[0]?.message);
+  if (exitCode === undefined && pod.status?.phase !== 'Failed') {
+    const cause = podErrors(pod)[0]?.message;
+    return { ...checking(image, cause), cause };
+  }
   const cause = [reason, message ?? pod.status?.message].filter(Boolean).join(': ');
   return failed(
     'ImageCheckFailed',

@@ -2,14 +2,36 @@
 import { formatCount, formatMoment, type Millis } from '../../base/units.ts';
 import { RISK_CODES, type Risk, type RiskCode } from '../../model/kinds/risk.ts';
 import { warningText } from '../../model/kinds/statusProblem.ts';
+import { kubectl } from '../../model/remedies/kubectl.ts';
 import type { Loose } from '../../model/schema/paths.ts';
 import { EVENT_MESSAGE_LIMIT } from './health.ts';
 import { type Reported, reportedIn } from './reported.ts';
-import type { ResourceStatus } from './shapes.ts';
+import type { Resource, ResourceStatus } from './shapes.ts';
 
 type Problems = Reported['problems'];
 
 const isRisk = ({ code }: Problems[number]): boolean => RISK_CODES.some((own) => own === code);
+
+export const objectOf = ({ metadata }: Resource): string => `MongoDB/${metadata.namespace}/${metadata.name}`;
+
+export const patchRemedy = (
+  { metadata }: Resource,
+  description: string,
+  spec: object,
+): Risk['remedies'][number] => ({
+  action: 'EditSpec',
+  description,
+  command: kubectl(
+    metadata.namespace,
+    'patch',
+    'mongodb',
+    metadata.name,
+    '--type=merge',
+    '-p',
+    JSON.stringify({ spec }),
+  ),
+  losesData: false,
+});
 
 /** The warnings of a status, without those for the operator's risks. */
 export function otherWarnings(status: Loose | undefined): readonly string[] {

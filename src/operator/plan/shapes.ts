@@ -44,7 +44,7 @@ interface SpecFields
 /** The fields that the operator reads back from the status that it has written. */
 interface StatusFields
   extends Texts<'phase' | 'state' | 'message' | 'lastTransition' | 'projectId' | 'link'>,
-    Texts<'featureCompatibilityVersion' | 'mongodb' | 'connectionStringSecretName'>,
+    Texts<'featureCompatibilityVersion' | 'mongodb' | 'connectionStringSecretName' | 'podImage'>,
     Record<'observedGeneration' | 'runningGeneration', number>,
     Record<'warnings' | 'configuredRoles' | 'configuredSettings', string[]> {
   conditions: Texts<'type' | 'status' | 'reason' | 'message' | 'lastTransitionTime'>[];

@@ -38,6 +38,8 @@ export const pemSecret = (group: Group): string => `${group.name}-cert-pem`;
 /** Operator-wide settings of database pods. */
 export interface PodDefaults {
   readonly image: string;
+  /** The user has chosen the image, so it applies without the checks of an upgrade. */
+  readonly isPinned?: boolean | undefined;
   readonly imagePullPolicy?: string | undefined;
   readonly imagePullSecrets: readonly string[];
   readonly template: Loose;

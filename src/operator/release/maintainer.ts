@@ -29,6 +29,7 @@ import {
   newMetricsToken,
   type Release,
   releaseSchema,
+  startFailure,
 } from './objects.ts';
 
 export class ReleaseMaintainer {
@@ -36,6 +37,8 @@ export class ReleaseMaintainer {
   credentials: WebhookCredentials | null | undefined;
   /** The deletions that endanger the control plane, as of the last `sync`. */
   risks: readonly Risk[] = [];
+  /** Why the control plane does not start, as of the last `sync`. */
+  failure: string | undefined;
   onRisks = (): void => {};
   readonly #client: KubeClient;
   readonly #namespace: string;
@@ -85,6 +88,7 @@ export class ReleaseMaintainer {
       this.#claim(release),
       existingSecrets.masterKey || this.#client.get('Secret', namespace, `${name}-master-key`),
     ]);
+    this.failure = pod && startFailure(pod);
     return pod === undefined ? [] : controlPlaneRisks(name, pod, claim, hasKey !== undefined);
   }
 

@@ -123,3 +123,10 @@ export const completedWebhooks = (
 export const deletedWith = ({ apiVersion, kind, metadata: { name, uid } }: KubeObject): Loose => ({
   ownerReferences: [{ apiVersion, kind, name, uid }],
 });
+
+/** The end of the control plane's output, if its container has exited and is not ready again. A refused upgrade says there what to do. */
+export function startFailure({ status }: Pod): string | undefined {
+  const { ready, state, lastState } = status?.containerStatuses?.find(({ name }) => name === 'server') ?? {};
+  const output = (state?.terminated ?? lastState?.terminated)?.message?.trim();
+  return ready || !output ? undefined : `the control plane does not start: ${output.slice(-1_500)}`;
+}

@@ -71,6 +71,19 @@ export async function withExactVersion(
   const current = isKind(stored, 'MongoDB') && !isWatched(stored) ? stored : null;
   const spec = document['spec'];
   if (isExact) return { document, annotations: { [REQUESTED_VERSION]: textAt(spec, 'version') ?? '' } };
+  const declared = isMap(spec['kubernetes']) ? declaredBuild(textAt(spec, 'version') ?? '') : undefined;
+  if (declared !== undefined) {
+    // Before 0.8.0, pods could get another build. They keep it until the declared version changes.
+    const isKept =
+      current?.metadata.annotations[REQUESTED_VERSION] === declared &&
+      isExactVersion(current.spec.version) &&
+      seriesOf(current.spec.version) === seriesOf(declared);
+    const version = isKept ? current.spec.version : declared;
+    return {
+      document: { ...document, spec: { ...spec, version } },
+      annotations: { [REQUESTED_VERSION]: declared },
+    };
+  }
   const request = requestOf(document, current);
   if (request === null) return { document };
   const { series, preferred } = request;
@@ -94,6 +107,8 @@ export async function withExactVersion(
     warnings: preferred === undefined || version === given ? [] : [{ path: PATH, message }],
     annotations: {
       ...(preferred === undefined ? {} : { [REQUESTED_VERSION]: preferred }),
+      ...(isMap(spec['kubernetes']) &&
+        current?.metadata.annotations[REQUESTED_VERSION] && { [REQUESTED_VERSION]: series }),
       ...(chosen !== undefined && request.current === undefined
         ? untried(chosen, hostBuilds(deps, spec, current))
         : {}),
@@ -111,9 +126,34 @@ const isUntried = ({ metadata, spec, status }: StoredObject<'MongoDB'>): boolean
     ({ newestRun, stage }) => newestRun === undefined && stage !== 'active',
   ) === true;
 
-/** Null when there is nothing to choose. In `mongodb.com/v1` and in pods, a Community or Enterprise release is only a preference. */
+const isExactVersion = (version: string): boolean => resolveVersion(version).kind === 'exact';
+
+/** The build that pods run for an exact version. Belay has no Enterprise builds, so it takes the Community build of that release. */
+function declaredBuild(version: string): string | undefined {
+  const build = preferenceOf(version) ?? version;
+  return isExactVersion(build) ? build : undefined;
+}
+
+/** The stored version. If pods still wait for that declared build, a series stands for the one that they run instead. */
+function recordedVersion(stored: StoredObject<'MongoDB'> | null): string {
+  if (stored === null) return DEFAULT_SERIES;
+  const { version, kubernetes } = stored.spec;
+  const members = knownStatus(stored.status)?.members ?? [];
+  const isAwaited =
+    kubernetes !== undefined &&
+    stored.metadata.annotations[REQUESTED_VERSION] === version &&
+    members.every((member) => member.version !== version);
+  if (!isAwaited) return version;
+  const hasRun = members.some(({ newestRun }) => newestRun !== undefined);
+  return (
+    members.find((member) => member.version !== undefined)?.version ??
+    (hasRun ? version : (seriesOf(version) ?? version))
+  );
+}
+
+/** Null when there is nothing to choose. In `mongodb.com/v1` on hosts, a Community or Enterprise release is only a preference. */
 function requestOf(document: Loose, stored: StoredObject<'MongoDB'> | null): BuildRequest | null {
-  const recorded = stored?.spec.version ?? DEFAULT_SERIES;
+  const recorded = recordedVersion(stored);
   const current = distributionOf(recorded) === undefined ? undefined : recorded;
   const isConverted = document['apiVersion'] === MONGODB_COM || isMap(mapAt(document, 'spec')['kubernetes']);
   const given = mapAt(document, 'spec')['version'] ?? (isConverted ? null : seriesOf(recorded));
@@ -267,7 +307,7 @@ async function record(
   const { uid, name, annotations, resourceVersion } = object.metadata;
   const { spec } = object;
   const { version } = spec;
-  const isExact = resolveVersion(version).kind === 'exact';
+  const isExact = isExactVersion(version);
   if (isExact && !failed.has(version)) return true;
   const backupKey = sourceBackupKey(object.metadata.namespace, spec.dataSource);
   const request = {

@@ -439,3 +439,28 @@ test('a migration uses only the connection string in its config, which must be s
     'tlsCAFile',
   );
 });
+
+test('pods wait for the declared build, and a series then stands for any that they offer', async () => {
+  const { id } = await project('declared', replicaSetConfig('orders', endpoints(3), '8.0.5'));
+  const versionAfter = async (version: string): Promise<string> => {
+    await om.call('PUT', `/groups/${id}/automationConfig`, replicaSetConfig('orders', endpoints(3), version));
+    await applied(id);
+    return (await specOf('declared')).version;
+  };
+  expect(await versionAfter('8.0.5')).toBe('8.0.5');
+  expect(await versionAfter('8.0.6-ent')).toBe('8.0.6');
+  expect(await versionAfter('8.0')).toBe('8.0');
+});
+
+test('a config without a TLS mode gets preferTLS, unless its database runs without TLS', async () => {
+  const unset = config();
+  for (const process of unset.processes) process.args2_6.net.tls = undefined;
+  const { id } = await project('plain', unset);
+  const modeAfter = async (document: Document): Promise<string> => {
+    await om.call('PUT', `/groups/${id}/automationConfig`, document);
+    await applied(id);
+    return (await specOf('plain')).security.tls.mode;
+  };
+  expect(await modeAfter(unset)).toBe('preferTLS');
+  expect([await modeAfter(config()), await modeAfter(unset)]).toEqual(['disabled', 'disabled']);
+});

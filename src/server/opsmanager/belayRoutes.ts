@@ -5,13 +5,19 @@ import { equalValues } from '../../base/equal.ts';
 import { asBelayError } from '../../base/error.ts';
 import { warning } from '../../base/findings.ts';
 import { keyOf } from '../../engine/informer.ts';
-import { PLACEMENT_ANNOTATION, RISKS_ANNOTATION, risksOf } from '../../model/kinds/risk.ts';
+import {
+  PLACEMENT_ANNOTATION,
+  RISKS_ANNOTATION,
+  risksOf,
+  UPGRADE_ANNOTATION,
+} from '../../model/kinds/risk.ts';
 import { ApiError, notFound } from '../features/projects/errors.ts';
 import { changeObject } from '../objects/objects.ts';
 import { drillStatus } from './backupRoutes.ts';
 import { databaseOf } from './objects.ts';
 import { cancelJob } from './operationRoutes.ts';
 import { otherObjects } from './otherObjects.ts';
+import { podAgents } from './podAgents.ts';
 import { exportRecord, importRecord, openRecord } from './recoveryRecord.ts';
 import {
   authorizeProject,
@@ -36,9 +42,11 @@ export const BELAY_ROUTES: readonly ProjectRoute[] = serveInProject(PROJECT, {
     const more = database && {
       risks: risksOf(database.metadata.annotations),
       placement: risksOf(database.metadata.annotations, PLACEMENT_ANNOTATION),
+      upgradeRisks: risksOf(database.metadata.annotations, UPGRADE_ANNOTATION),
       otherObjects: otherObjects(deps.informer, database),
     };
-    return { ...status, belay: { ...status.belay, ...more } };
+    const agents = podAgents(deps, project.id, status.belay.binaries);
+    return { ...status, belay: { ...status.belay, ...more, agents } };
   },
   discoverReplicaSet: async ({ deps, project, key, body, audit }) => {
     audit.changed = false;
@@ -61,16 +69,22 @@ export const BELAY_ROUTES: readonly ProjectRoute[] = serveInProject(PROJECT, {
     audit.detail = `${body.cause} of ${granted.map(({ hostname }) => hostname).join(', ')}`;
     return reply;
   },
-  reportRisks: async ({ deps, project, body: { risks, placement = [] }, audit }) => {
+  reportRisks: async ({ deps, project, body, audit }) => {
+    const { risks, placement = [] } = body;
     const database = await databaseOf(deps.store, project);
     if (database === null) throw notFound('the deployment');
     await changeObject(deps, keyOf(database), ({ metadata }) => {
-      const { [RISKS_ANNOTATION]: _, [PLACEMENT_ANNOTATION]: __, ...others } = metadata.annotations;
-      const annotations = {
-        ...others,
-        ...(risks.length > 0 && { [RISKS_ANNOTATION]: JSON.stringify(risks) }),
-        ...(placement.length > 0 && { [PLACEMENT_ANNOTATION]: JSON.stringify(placement) }),
+      const lists = {
+        [RISKS_ANNOTATION]: risks,
+        [PLACEMENT_ANNOTATION]: placement,
+        [UPGRADE_ANNOTATION]: body.upgradeRisks ?? risksOf(metadata.annotations, UPGRADE_ANNOTATION),
       };
+      const annotations = Object.fromEntries([
+        ...Object.entries(metadata.annotations).filter(([key]) => !(key in lists)),
+        ...Object.entries(lists).flatMap(([key, list]) =>
+          list.length > 0 ? [[key, JSON.stringify(list)]] : [],
+        ),
+      ]);
       audit.changed = !equalValues(annotations, metadata.annotations);
       return audit.changed ? { annotations } : null;
     });

@@ -5,7 +5,7 @@ import { installLua } from '../argocd/health.ts';
 import { installMongodb } from '../installMongodb.ts';
 import { MONGODB_7, MONGODB_8 } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
-import { CHART_RELEASES, installRelease } from '../release.ts';
+import { FIRST_CHART, installRelease, PREVIOUS_RELEASE } from '../release.ts';
 import { installWeed } from '../s3.ts';
 import {
   checkRequirements,
@@ -45,7 +45,7 @@ export async function start(
     pbmBuild(),
     installWeed(),
     installVault(),
-    ...CHART_RELEASES.map((release) => installRelease(release).catch(() => {})),
+    ...[FIRST_CHART, PREVIOUS_RELEASE].map((release) => installRelease(release).catch(() => {})),
   ]);
   await Promise.all([installMonitoring(), installLua()]);
   startCluster(directory, detached);

@@ -2,10 +2,6 @@
 {{- $operator := .Values.operator }}
 {{- $vault := ($operator.vaultSecretBackend | default dict).enabled }}
 {{- $labels := include "belay.labels" (list . "operator") }}
-{{- /* An image that no operator has ever run, as after a typing error, is not worth keeping. */}}
-{{- $hasRun := lookup "coordination.k8s.io/v1" "Lease" .Release.Namespace $name }}
-{{- $previous := and $hasRun (lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "databaseImage" "") }}
-{{- $databaseImage := coalesce .Values.database.image $previous .Values.image }}
 {{- $template := deepCopy .Values.database.podTemplate }}
 {{- if not (include "belay.fsGroup" .) }}
 {{- $spec := $template.spec | default dict }}
@@ -20,7 +16,6 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   annotations: {helm.sh/resource-policy: keep}
 data:
-  databaseImage: {{ quote $databaseImage }}
   pod-template.yaml: {{ toYaml $template | quote }}
   # The objects that the operator generates and maintains for this release.
   release.yaml: |
@@ -79,7 +74,10 @@ spec:
           {{- include "belay.container" (list . "operator") | nindent 10 }}
           args:
             - operator
-            - --image={{ $databaseImage }}
+            - --image={{ .Values.database.image | default .Values.image }}
+            {{- if .Values.database.image }}
+            - --pin-image
+            {{- end }}
             - --image-pull-policy={{ .Values.imagePullPolicy }}
             - --cluster-domain={{ .Values.clusterDomain }}
             - --lease-name={{ $name }}

@@ -122,6 +122,8 @@ spec:
                 secretKeyRef: {name: {{ quote . }}, key: url}
             {{- end }}
             {{- include "belay.items" $server.env | nindent 12 }}
+          # A refused upgrade says in its output what to do.
+          terminationMessagePolicy: FallbackToLogsOnError
           ports: [{name: api, containerPort: 7717}, {name: agents, containerPort: 7718}]
           {{- if not $server.restoreMode }}
           startupProbe: {tcpSocket: {port: api}, periodSeconds: 1, failureThreshold: 600}

@@ -220,6 +220,7 @@ export function operatorCommand(program: CliCommand): void {
     .command('operator')
     .description('run the Kubernetes operator')
     .requiredOption('--image <image>', 'image of database pods')
+    .option('--pin-image', 'give all pods that image, even if it is unchecked or interrupts a database')
     .addOption(
       new Option('--image-pull-policy <policy>', 'pull policy of that image').choices([
         'Always',

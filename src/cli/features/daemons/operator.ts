@@ -21,6 +21,7 @@ type Direct = Omit<
 
 interface OperatorFlags extends Direct {
   readonly image: string;
+  readonly pinImage: boolean | undefined;
   readonly imagePullPolicy: string | undefined;
   readonly imagePullSecret: readonly string[];
   readonly podTemplate: string | undefined;
@@ -52,6 +53,7 @@ export async function operator(flags: OperatorFlags): Promise<void> {
     webhookListen: parseAddress(flags.webhookListen),
     pods: {
       image: flags.image,
+      isPinned: flags.pinImage,
       imagePullPolicy: flags.imagePullPolicy,
       imagePullSecrets: flags.imagePullSecret,
       architecture: flags.defaultArchitecture,
