@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import pkg from '../../package.json' with { type: 'json' };
 import { ignoring, usage } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { HOUR } from '../base/units.ts';
@@ -43,6 +44,7 @@ export async function openZerops(options: ZeropsOptions, deps: Deps): Promise<Ze
   const platform = new ZeropsPlatform({
     ...deps,
     ...options,
+    version: pkg.version,
     token: () => readToken(options.tokenFile),
     artifact: agentArtifact(join(deps.dataDir, 'zerops'), options.node),
     enrollment: enrollment(deps),
@@ -73,10 +75,8 @@ async function readToken(file: string): Promise<Secret<string>> {
 function enrollment({ store, tokens, ca, agentUrls: urls }: Deps): Enrollment {
   const keyOf = (name: string) => ({ kind: 'Host', namespace: 'default', name });
   return {
-    invite: async (host) => {
-      const { token } = await tokens.createJoinToken({ host, validFor: HOUR });
-      return { token, urls, caFingerprint: `sha256:${ca.authority.issuer}` };
-    },
+    controlPlane: () => ({ urls, caFingerprint: `sha256:${ca.authority.issuer}` }),
+    invite: async (host) => (await tokens.createJoinToken({ host, validFor: HOUR })).token,
     hasJoined: async (host) => (await store.get(keyOf(host))) !== null,
     revoke: async (host) => {
       for (const { id, role } of await tokens.list('join')) if (role === host) await store.deleteToken(id);

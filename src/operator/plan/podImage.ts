@@ -3,6 +3,7 @@ import { commandLine } from '../../base/commandLine.ts';
 import { formatList } from '../../base/units.ts';
 import { memberSettings } from '../../model/index.ts';
 import type { Risk } from '../../model/kinds/risk.ts';
+import { hasRedundancy } from '../../model/mongodb/redundancy.ts';
 import { kubectl } from '../../model/remedies/kubectl.ts';
 import { mapAt, textAt } from '../../model/schema/paths.ts';
 import type { ImageContents } from './architecture.ts';
@@ -39,10 +40,7 @@ export function appliedImage(
 /** Without one of its pods, the group has no majority, no electable member or no router. */
 function isInterrupted({ role, size, memberConfig }: Group): boolean {
   if (role === 'mongos') return size === 1;
-  const voters = range(size)
-    .map((ordinal) => memberSettings(memberConfig[ordinal]))
-    .filter(({ votes }) => votes === 1);
-  return voters.length < 3 || voters.filter(({ priority }) => priority > 0).length < 2;
+  return !hasRedundancy(range(size).map((ordinal) => memberSettings(memberConfig[ordinal])));
 }
 
 /** A single member may restart for a change of its own spec, but for an upgrade of Belay only if the spec says so. */

@@ -3,11 +3,13 @@ import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import type { Agents, HostOperation, Precondition } from '../../channel/agents.ts';
+import { compareVersions } from '../../model/mongodb/series.ts';
 import type { MemberSpec } from '../../protocol/goalConfig.ts';
 import type { ResourceRef, RuntimeRef } from '../platform.ts';
 import type { Job } from './jobs.ts';
 import { type ControlPlaneAddress, deployYaml } from './manifests.ts';
-import { CONFIRM_LIMIT, PROCESS_LIMIT } from './project.ts';
+import { readOwnership } from './ownership.ts';
+import { CONFIRM_LIMIT, isChanging, PROCESS_LIMIT } from './project.ts';
 import { claimServices } from './provision.ts';
 import { appVersionSchema, type Service } from './schemas.ts';
 
@@ -15,7 +17,9 @@ const STOP_LIMIT: Millis = 2 * MINUTE;
 
 /** The Hosts of the members' agents. */
 export interface Enrollment {
-  invite(host: string): Promise<ControlPlaneAddress & { readonly token: Secret<string> }>;
+  controlPlane(): ControlPlaneAddress;
+  /** Returns a join token. */
+  invite(host: string): Promise<Secret<string>>;
   hasJoined(host: string): Promise<boolean>;
   /** Deletes the Host and its join tokens. */
   revoke(host: string): Promise<void>;
@@ -25,6 +29,13 @@ export interface DeployDeps {
   readonly agents: Agents;
   readonly enrollment: Enrollment;
   readonly artifact: () => Promise<Blob>;
+  /** The version of the control plane, and so of the agent in the artifact. */
+  readonly version: string;
+}
+
+export function hasOutdatedAgent({ agents, version }: DeployDeps, host: string): boolean {
+  const report = agents.host(host);
+  return report?.connected === true && compareVersions(report.facts.agentVersion, version) < 0;
 }
 
 export async function deployMember(
@@ -37,12 +48,19 @@ export async function deployMember(
   const { agents, enrollment } = deps;
   const { project, stepId } = job;
   const { id: serviceId, host, address, port } = ref;
-  const { runtime, volume } = await claimServices(project, member, [serviceId]);
-  if (runtime?.id !== serviceId || volume === null)
-    throw new BelayError('ServiceNotFound', `the Zerops services of ${ref.member} no longer exist`);
-  // A container whose agent has joined may run a voting member, and is never replaced.
+  const { runtime, volume } = await servicesOf(job, ref, member);
+  // A container whose agent has joined may run a voting member, so only `upgradeAgent` replaces it.
   if (!runtime.activeAppVersion || !(await enrollment.hasJoined(host))) {
-    await deployAgent(deps, job, runtime, host, (control) => deployYaml(ref, volume.id, member, control));
+    const upload = await uploadAgent(deps, job, runtime);
+    await enrollment.revoke(host);
+    await project.setVariable(serviceId, 'BELAY_JOIN_TOKEN', (await enrollment.invite(host)).reveal(), true);
+    await deployUpload(
+      deps,
+      job,
+      runtime,
+      upload,
+      deployYaml(ref, volume.id, member, enrollment.controlPlane()),
+    );
     await project.api.until(
       `the agent in ${runtime.name} to connect`,
       CONFIRM_LIMIT,
@@ -62,30 +80,78 @@ export async function deployMember(
   await onAgent(agents, job, host, { kind: 'deploy', id: stepId, serviceId, spec, ...precondition });
 }
 
-async function deployAgent(
-  { enrollment, artifact }: DeployDeps,
-  { project, progress }: Job,
-  { id, name }: Service,
-  host: string,
-  yaml: (control: ControlPlaneAddress) => string,
+/** Replaces the container of a running member. The new agent finds its certificate and the member's config on the volume. */
+export async function upgradeAgent(
+  deps: DeployDeps,
+  job: Job,
+  ref: RuntimeRef,
+  member: MemberSpec,
+  precondition: Precondition,
 ): Promise<void> {
-  const { api } = project;
+  const { project, stepId } = job;
+  const { id: serviceId, host, address, port } = ref;
+  const { runtime, volume } = await servicesOf(job, ref, member);
+  const upload = hasOutdatedAgent(deps, host) ? await uploadAgent(deps, job, runtime) : null;
+  await refuseIfPeerChanges(job, ref);
+  // The agent checks the precondition as late as possible. It restarts the member only for another version.
+  const spec = { ...member, address, port, portFixed: true };
+  await onAgent(deps.agents, job, host, { kind: 'deploy', id: stepId, serviceId, spec, ...precondition });
+  if (upload === null) return;
+  const yaml = deployYaml(ref, volume.id, member, deps.enrollment.controlPlane());
+  await deployUpload(deps, job, runtime, upload, yaml);
+  await project.api.until(
+    `the new agent in ${runtime.name} to connect`,
+    CONFIRM_LIMIT,
+    () => deps.agents.host(host)?.connected === true && !hasOutdatedAgent(deps, host),
+  );
+}
+
+async function servicesOf(
+  { project }: Job,
+  ref: RuntimeRef,
+  member: MemberSpec,
+): Promise<Record<'runtime' | 'volume', Service>> {
+  const { runtime, volume } = await claimServices(project, member, [ref.id]);
+  if (runtime?.id === ref.id && volume !== null) return { runtime, volume };
+  throw new BelayError('ServiceNotFound', `the Zerops services of ${ref.member} no longer exist`);
+}
+
+/** A deployment outlasts the control plane that began it, and its member looks healthy until Zerops stops the container. */
+async function refuseIfPeerChanges({ project }: Job, { id, clusterUid }: RuntimeRef): Promise<void> {
+  for (const service of (await project.services()).filter(isChanging))
+    if (service.id !== id && (await readOwnership(project, service)).owner?.clusterUid === clusterUid)
+      throw new BelayError('PlatformFailed', `Zerops is still changing service ${service.name}`);
+}
+
+/** Returns the id of the new app version. */
+async function uploadAgent(
+  { artifact }: DeployDeps,
+  { project: { api }, progress }: Job,
+  { id, name }: Service,
+): Promise<string> {
   progress(`uploading the agent to Zerops service ${name}`);
   const archive = await artifact();
   const version = await api.send('POST', `/service-stack/${id}/app-version`, appVersionSchema, {
     name: 'belay-agent',
   });
   await api.upload(version.uploadUrl ?? '', archive);
-  await enrollment.revoke(host);
-  const { token, ...control } = await enrollment.invite(host);
-  await project.setVariable(id, 'BELAY_JOIN_TOKEN', token.reveal(), true);
-  progress(`Zerops is deploying service ${name}, whose agent must reach ${control.urls.join(', ')}`);
-  await project.run('PUT', `/app-version/${version.id}/deploy`, {
-    zeropsYaml: yaml(control),
-    zeropsYamlSetup: name,
-  });
+  return version.id;
+}
+
+async function deployUpload(
+  { enrollment }: DeployDeps,
+  { project, progress }: Job,
+  { name }: Service,
+  versionId: string,
+  zeropsYaml: string,
+): Promise<void> {
+  const { api } = project;
+  progress(
+    `Zerops is deploying service ${name}, whose agent must reach ${enrollment.controlPlane().urls.join(', ')}`,
+  );
+  await project.run('PUT', `/app-version/${versionId}/deploy`, { zeropsYaml, zeropsYamlSetup: name });
   const status = await api.until(`the deployment of ${name}`, PROCESS_LIMIT, async () => {
-    const current = await api.get(`/app-version/${version.id}`, appVersionSchema);
+    const current = await api.get(`/app-version/${versionId}`, appVersionSchema);
     return !/^(WAITING_TO_DEPLOY|PREPARING_RUNTIME|DEPLOYING)$/.test(current.status) && current.status;
   });
   if (status !== 'ACTIVE')

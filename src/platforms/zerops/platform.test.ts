@@ -31,7 +31,7 @@ const clock: Clock = {
 };
 
 const agents = {
-  host: () => ({ connected: true }),
+  host: () => ({ connected: true, facts: { agentVersion: '0.8.0' } }),
   member: () => null,
   services: async () => [],
   startOperation: async () => {},
@@ -45,16 +45,14 @@ function open(change: Partial<ZeropsDeps> = {}): void {
     token: async () => secret(fake.token),
     artifact: async () => new Blob(['archive']),
     enrollment: {
-      invite: async () => ({
-        token: secret('belay_join_1.x'),
-        urls: ['https://control:7718'],
-        caFingerprint: 'sha256:0',
-      }),
+      controlPlane: () => ({ urls: ['https://control:7718'], caFingerprint: 'sha256:0' }),
+      invite: async () => secret('belay_join_1.x'),
       hasJoined: async () => true,
       revoke: async () => {},
     },
     reservedPorts: () => [27018],
     holds: () => true,
+    version: '0.8.0',
     log: silentLog,
     agents,
     clock,

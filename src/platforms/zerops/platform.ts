@@ -1,6 +1,6 @@
 /** Each member is a runtime service with its own agent, and a Local Storage service, in one Zerops project. */
 
-import { asBelayError, BelayError } from '../../base/error.ts';
+import { asBelayError, BelayError, hasCode } from '../../base/error.ts';
 import { err, ok } from '../../base/result.ts';
 import type { Secret } from '../../base/secret.ts';
 import { type Bytes, MINUTE, type Millis } from '../../base/units.ts';
@@ -29,9 +29,9 @@ import type {
   Started,
 } from '../platform.ts';
 import { Api } from './api.ts';
-import { type DeployDeps, deployMember, stopMember } from './deploy.ts';
+import { type DeployDeps, deployMember, hasOutdatedAgent, stopMember, upgradeAgent } from './deploy.ts';
 import { Inventory } from './inventory.ts';
-import { Jobs } from './jobs.ts';
+import { type Job, Jobs } from './jobs.ts';
 import { addressOf, hostOf, runtimeName, runtimeOfHost } from './names.ts';
 import { existingService, markMountedVolume, recordedService } from './ownership.ts';
 import { Project } from './project.ts';
@@ -121,7 +121,7 @@ export class ZeropsPlatform implements Platform {
     );
   }
 
-  /** The agent upgrades a member in place. A Zerops deployment would stop it minutes after the safety checks. */
+  /** A current agent upgrades its member in place, because a Zerops deployment stops it only minutes after the safety checks. */
   async deploy(runtime: RuntimeRef, spec: MemberSpec, attempt: Attempt, precondition: Precondition): Started {
     const { agents } = this.#deps;
     if (
@@ -130,6 +130,15 @@ export class ZeropsPlatform implements Platform {
     )
       return this.#jobs.start(runtime.clusterUid, attempt, (job) =>
         deployMember(this.#deps, job, runtime, spec, precondition),
+      );
+    if (hasOutdatedAgent(this.#deps, runtime.host))
+      return this.#jobs.start(runtime.clusterUid, attempt, (job) =>
+        upgradeAgent(this.#deps, job, runtime, spec, precondition).catch(async (error: unknown) => {
+          // A failed deployment can leave no container. Without its runtime, the member gets a new one on its volume.
+          if (hasCode(error, 'PlatformFailed') && !agents.host(runtime.host)?.connected)
+            await this.#deleteRuntime(job, runtime);
+          throw error;
+        }),
       );
     const { operationId } = await this.#agent.deploy(runtime, spec, attempt, precondition);
     return { operationId: ON_AGENT + operationId };
@@ -148,17 +157,19 @@ export class ZeropsPlatform implements Platform {
   }
 
   deleteRuntime(ref: ResourceRef, attempt: Attempt): Started {
-    return this.#jobs.start(ref.clusterUid, attempt, async (job) => {
-      const { project } = job;
-      const runtime = await recordedService(project, ref);
-      if (runtime !== null) {
-        await markMountedVolume(project, runtime, ref);
-        await stopMember(this.#deps.agents, job, ref);
-        await this.#ports.close(project, ref.id);
-        await project.delete(runtime);
-      }
-      await this.#deps.enrollment.revoke(ref.host);
-    });
+    return this.#jobs.start(ref.clusterUid, attempt, (job) => this.#deleteRuntime(job, ref));
+  }
+
+  async #deleteRuntime(job: Job, ref: ResourceRef): Promise<void> {
+    const { project } = job;
+    const runtime = await recordedService(project, ref);
+    if (runtime !== null) {
+      await markMountedVolume(project, runtime, ref);
+      await stopMember(this.#deps.agents, job, ref);
+      await this.#ports.close(project, ref.id);
+      await project.delete(runtime);
+    }
+    await this.#deps.enrollment.revoke(ref.host);
   }
 
   deleteVolume(ref: ResourceRef, attempt: Attempt): Started {
@@ -181,7 +192,9 @@ export class ZeropsPlatform implements Platform {
   }
 
   async findOperation(host: string | null, attempt: Attempt): Promise<OperationFacts> {
-    const connected = host !== null && this.#deps.agents.host(host)?.connected;
+    // An outdated agent knows only the first part of a step that was to replace it.
+    const connected =
+      host !== null && this.#deps.agents.host(host)?.connected && !hasOutdatedAgent(this.#deps, host);
     return (
       this.#jobs.facts(attempt.stepId) ??
       (connected ? this.#agent.findOperation(host, attempt) : { kind: 'unknown' })
@@ -224,6 +237,7 @@ export class ZeropsPlatform implements Platform {
       connected: this.#publicIps !== null && this.#isInProject(name),
       // Zerops does not say which containers share a machine.
       fingerprint: null,
+      ...(hasOutdatedAgent(this.#deps, name) && { hasOutdatedAgent: true }),
       ...(ips.length > 0 && { publicAddresses: publicName === undefined ? ips : [publicName, ...ips] }),
     }));
   }

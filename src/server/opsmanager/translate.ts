@@ -7,6 +7,7 @@ import { checkSourceString } from '../../migration/source/connectionString.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { defaultTlsMode, memberX509Obstacle } from '../../model/kinds/security.ts';
 import { allowsShardRemoval, REMOVAL_NOT_ALLOWED } from '../../model/kinds/shards.ts';
+import { hasRedundancy } from '../../model/mongodb/redundancy.ts';
 import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import { type Config, configSchema } from '../features/projects/config.ts';
 import { invalidConfig, parse } from '../features/projects/errors.ts';
@@ -228,8 +229,7 @@ function tlsMode({ args }: Process): unknown {
 
 /** Such a group could never be updated without an interruption. */
 function lacksRedundancy({ members, processes }: ProcessGroup): boolean {
-  if (members.length === 0) return processes.length === 1;
-  return members.filter((m) => m.votes === 1).length < 3 || members.filter((m) => m.priority > 0).length < 2;
+  return members.length === 0 ? processes.length === 1 : !hasRedundancy(members);
 }
 
 function groupOf(

@@ -1,5 +1,6 @@
 /** Whether a member has a change pending or in progress. */
 
+import { hasRedundancy } from '../../../model/mongodb/redundancy.ts';
 import { isPatchHeld } from './activity/patch.ts';
 import { certificateNeed } from './certificates/need.ts';
 import { goalHash, restartToken } from './configInputs.ts';
@@ -7,7 +8,7 @@ import { hasUnacknowledgedConfig, isJoining, isOutsideSet, isVoterApplyingConfig
 import { membersIn, viewNamed } from './memberIndex.ts';
 import type { PlannerInput } from './planner.ts';
 import { isRuntimeBeingDeleted, pendingOf } from './state.ts';
-import { isBeingReplaced } from './topology.ts';
+import { groupsOf, isBeingReplaced, isRouter } from './topology.ts';
 import type { MemberState, State } from './types.ts';
 
 /** The member is due for another binary, config or certificate. */
@@ -20,6 +21,7 @@ export function hasPendingChange(input: PlannerInput, member: MemberState): bool
   if (member.stage === 'removing' && isOutsideSet(input, member)) return false;
   return (
     needsBinary(input, member) ||
+    needsAgent(input, member) ||
     needsConfig(input.state, member) ||
     certificateNeed(input.state, input.observed, member, input.now) !== null
   );
@@ -29,6 +31,19 @@ export const needsBinary = (
   { desired, state }: PlannerInput,
   { name, deployedVersion }: MemberState,
 ): boolean => deployedVersion !== null && deployedVersion !== desired.version && !isPatchHeld(state, name);
+
+export const hasOutdatedAgent = (
+  { observed }: Pick<PlannerInput, 'observed'>,
+  { host }: MemberState,
+): boolean => observed.hosts.some(({ name, hasOutdatedAgent }) => hasOutdatedAgent && name === host);
+
+/** A new agent restarts the member. The spec has not asked for that, so a database that it would interrupt keeps its agents. */
+export function needsAgent(input: Pick<PlannerInput, 'desired' | 'observed'>, member: MemberState): boolean {
+  if (!hasOutdatedAgent(input, member)) return false;
+  const members =
+    groupsOf(input.desired).find(({ name }) => name === member.replicaSet)?.component.members ?? [];
+  return input.desired.interruption || (isRouter(member) ? members.length > 1 : hasRedundancy(members));
+}
 
 /** The member's config is outdated or unknown, or a restart was requested. */
 export const needsConfig = (state: State, member: MemberState): boolean =>

@@ -4,9 +4,10 @@ import { formatList } from '../../../base/units.ts';
 import { newestOfSeries } from '../../../model/mongodb/catalog.ts';
 import { UNKNOWN_ICU } from '../../../model/mongodb/collation.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
-import { editSpec, manual } from '../../../model/remedies/remedy.ts';
+import { editSpec, manual, patchSpec } from '../../../model/remedies/remedy.ts';
 import { isAdopting } from '../core/activity/adoption.ts';
 import { icuOf } from '../core/collation.ts';
+import { hasOutdatedAgent, needsAgent } from '../core/pendingChange.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem } from '../core/problems.ts';
 import { advisoryWarnings } from './advisories.ts';
@@ -15,7 +16,22 @@ export const buildWarnings = (input: PlannerInput): readonly ProblemDraft[] => [
   ...mixedWarnings(input),
   ...advisoryWarnings(input),
   ...debugWarnings(input),
+  ...agentWarnings(input),
 ];
+
+function agentWarnings(input: PlannerInput): readonly ProblemDraft[] {
+  const kept = input.state.members.filter((m) => hasOutdatedAgent(input, m) && !needsAgent(input, m));
+  if (kept.length === 0) return [];
+  return [
+    problem(
+      'AgentsOutdated',
+      `the agent of ${formatList(kept.map(({ name }) => name))} is outdated, and replacing it interrupts the database`,
+      patchSpec('allow that, within the maintenance windows', 'spec.maintenance.interruption', {
+        spec: { maintenance: { interruption: 'Allowed' } },
+      }),
+    ),
+  ];
+}
 
 function example(version: string): string {
   const pin = newestOfSeries(seriesOf(version) ?? '');

@@ -32,7 +32,14 @@ import {
 } from '../../core/interpret.ts';
 import { keysIn, keysOf } from '../../core/keyIds.ts';
 import { membersIn, viewNamed } from '../../core/memberIndex.ts';
-import { hasPendingChange, isStale, isUnderWay, needsBinary, needsConfig } from '../../core/pendingChange.ts';
+import {
+  hasPendingChange,
+  isStale,
+  isUnderWay,
+  needsAgent,
+  needsBinary,
+  needsConfig,
+} from '../../core/pendingChange.ts';
 import {
   act,
   actOn,
@@ -158,7 +165,7 @@ export function needOf(input: PlannerInput, member: MemberState): Need {
   const config = needsConfig(input.state, member);
   if (needsBinary(input, member))
     return config && needsConfigFirst(input.observed, member.name) ? 'reload' : 'upgrade';
-  if (!config) return 'certificate';
+  if (!config) return needsAgent(input, member) ? 'upgrade' : 'certificate';
   const view = viewNamed(input.all, member.name);
   return view && needsSettings(input, view) ? 'settings' : 'reload';
 }
@@ -363,11 +370,14 @@ function stepDownOrRestart(
   return held ?? stepDownAction(view.member, reasonOf(input, view.member));
 }
 
-/** The restart changes the member's binary or config. One that only loads a certificate must not be delayed. */
+/** The restart changes the member's binary, config or agent. One that only loads a certificate must not be delayed. */
 export const isVoluntary = (
-  { desired, state }: Pick<PlannerInput, 'desired' | 'state'>,
+  input: Pick<PlannerInput, 'desired' | 'state' | 'observed'>,
   member: MemberState,
-): boolean => member.deployedVersion !== desired.version || isStale(state, member);
+): boolean =>
+  member.deployedVersion !== input.desired.version ||
+  isStale(input.state, member) ||
+  needsAgent(input, member);
 
 function longWorkHold(input: PlannerInput, view: MemberView): Decision | null {
   const members = membersIn(input.all, view.member.replicaSet);
@@ -409,7 +419,7 @@ function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, vi
   const reason = reasonOf(input, member);
   const what =
     need === 'upgrade'
-      ? `${member.deployedVersion} → ${input.desired.version} on`
+      ? upgradePurpose(input, member)
       : lacks === 'certificate'
         ? 'load the current certificates on'
         : reloadPurpose(input.state, member, reason);
@@ -417,6 +427,11 @@ function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, vi
     reason === 'ConfigurationChanged' && lacks === 'reload' ? restartCause(input.state, view) : '';
   return actOn(member.name, reason, step, `${what} ${role}${cause}`);
 }
+
+const upgradePurpose = (input: PlannerInput, member: MemberState): string =>
+  needsBinary(input, member)
+    ? `${member.deployedVersion} → ${input.desired.version} on`
+    : 'replace the agent of';
 
 function reloadPurpose(state: State, { activated }: MemberState, reason: Reason): string {
   const { goal } = state;

@@ -37,6 +37,7 @@ import {
   modelFacts,
   updateDatabases,
   withFacts,
+  withObserved,
   withOperationDone,
   withRecovered,
 } from '../../core/prediction/model.ts';
@@ -99,7 +100,7 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
       return withMember(state, member, {
         stage: nextStage(state, member, 'upgrading'),
         deployedVersion: version,
-        ...(previous && { previousBuild: { version: previous, until: startedAt } }),
+        ...(previous && previous !== version && { previousBuild: { version: previous, until: startedAt } }),
         unproven: true,
       });
     },
@@ -268,7 +269,12 @@ function describeRestart({ member }: Restart, cluster: Cluster, batch: readonly 
 
 /** A member that also needs a new config gets it while it starts, so it is down only once. */
 function predictUpgrade(model: Model, { member: name, version }: StepOf<'upgrade'>, stepId: string): Model {
-  const deployed = withRecovered(withOperationDone(model, stepId), name);
+  const hosts = model.observed.hosts.map((host) =>
+    host.hasOutdatedAgent && host.name === memberOf(model.state, name)?.host
+      ? { ...host, hasOutdatedAgent: false }
+      : host,
+  );
+  const deployed = withRecovered(withOperationDone(withObserved(model, { hosts }), stepId), name);
   const next = updateDatabases(deployed, [{ name }], () => ({ binaryVersion: version }));
   const member = memberOf(next.state, name);
   const facts = modelFacts(next, name);

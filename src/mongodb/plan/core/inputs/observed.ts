@@ -151,6 +151,8 @@ export interface ObservedHost {
   readonly address: string;
   /** The platform can list and change the services here. On the hosts platform, this needs a connected agent. */
   readonly connected: boolean;
+  /** Its agent is older than the control plane, and the platform replaces it with the member's next deployment. */
+  readonly hasOutdatedAgent?: boolean;
   /** A user has declared that it will not return. */
   readonly lost?: true;
   readonly labels?: Readonly<Record<string, string>>;
