@@ -126,19 +126,19 @@ test('events are listed oldest first, and effects after their causes', async () 
   expect(last(two?.out)).toBe(last(one?.out));
 });
 
-test('CFG-02 apply warns if a mongodb.com/v1 document leaves TLS off by default', async () => {
+test('CFG-02 apply warns if a mongodb.com/v1 document admits clients without TLS by default', async () => {
   const document = (security: string): string =>
     `apiVersion: mongodb.com/v1\nkind: MongoDB\nmetadata: { name: plain }\nspec:\n  type: ReplicaSet\n  members: 3\n  version: 8.0.32\n  opsManager: { configMapRef: { name: x } }\n  credentials: y\n${security}`;
   const silent = await cli.belay(['apply', '--dry-run', '-f', '-'], { stdin: document('') });
   expect(silent.code).toBe(0);
-  expect(silent.err).toMatch(/warning {2}spec\.security\.tls {2}members run with TLS disabled/);
+  expect(silent.err).toMatch(/warning {2}spec\.security\.tls {2}clients can connect without TLS/);
   const no = document('  security: { tls: { enabled: false } }\n');
   expect((await cli.belay(['apply', '--dry-run', '-f', '-'], { stdin: no })).err).not.toContain(
-    'TLS disabled',
+    'without TLS',
   );
   const yes = document('  security: { tls: { enabled: true } }\n');
   expect((await cli.belay(['apply', '--dry-run', '-f', '-'], { stdin: yes })).err).not.toContain(
-    'TLS disabled',
+    'without TLS',
   );
 });
 

@@ -31,7 +31,7 @@ test('B1.2 A5.3 A7.4 a mongodb.com/v1 ShardedCluster becomes Ready, and clients 
   const routers = (await db.members({ role: 'router' })).map((m) => `localhost:${m.port}`);
   expect(routers).toHaveLength(2);
   expect(await db.status()).toMatchObject({
-    connectionString: `mongodb://${routers.join(',')}/`,
+    connectionString: `mongodb://${routers.join(',')}/?tls=true`,
     balancer: 'on',
   });
   expect(await db.command({ hello: 1 })).toMatchObject({ msg: 'isdbgrid' });

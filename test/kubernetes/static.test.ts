@@ -47,23 +47,25 @@ describe.runIf(ownCluster())('B2.15', () => {
     await belay.patch('mdb/db', { spec: { version: `${MONGODB_7}-ent` } });
   });
 
-  test('a substituted release shows in the status, and is refused for static pods', async () => {
-    const { status } = await belay.phase('mdb/other', 'Running');
-    expect(status).toMatchObject({ version: MONGODB_8, runningVersions: [MONGODB_8] });
-    expect(String(status?.['warnings'])).toContain(`the members run MongoDB ${MONGODB_8}, because`);
+  test('a pod waits for a release that it cannot download, which is refused for static pods', async () => {
+    await until('the pod to wait for its build', async () =>
+      (await belay.get('mdb/other')).status?.message?.includes('8.0.5 and cannot install it'),
+    );
     // A binary that an earlier pod has downloaded.
     const script = `mkdir -p /data/mongodb/8.0.9/bin; cd /data/mongodb/8.0.9/bin; printf '#!/bin/sh\\necho db version v8.0.9' > mongod; chmod +x mongod`;
     await belay.kubectl('exec', 'other-0', '--', 'sh', '-ec', script);
     const before = await belay.processes('other');
     await belay.kubectl('annotate', '--overwrite', 'mdb/other', `${ARCHITECTURE_ANNOTATION}=static`);
-    expect(await refusal('other')).toContain(`It has ${MONGODB_7}, ${MONGODB_8}.`);
+    await until('the refusal', async () =>
+      (await belay.get('mdb/other')).status?.message?.includes(`It has ${MONGODB_7}, ${MONGODB_8}.`),
+    );
     expect(await belay.processes('other')).toEqual(before);
 
     await belay.patch('mdb/other', { spec: { version: MONGODB_8 } });
     const after = (await belay.phase('mdb/other', 'Running')).status;
     expect([after?.['runningVersions'], after?.['warnings']]).toEqual([
       undefined,
-      [expect.stringContaining('TLS disabled'), expect.stringContaining('debug build')],
+      [expect.stringContaining('without TLS'), expect.stringContaining('debug build')],
     ]);
     const hosts = listAt(JSON.parse(await belay.cli('get', 'hosts', '-o', 'json')), 'items');
     expect(hosts.find((host) => JSON.stringify(host).includes('other-0.'))).toMatchObject({

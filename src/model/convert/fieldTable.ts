@@ -168,7 +168,7 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
   type: everywhere('Standalone, ReplicaSet or ShardedCluster; immutable'),
   version: row(
     applied('that release, or else the best available build of its series'),
-    undefined,
+    applied('that release; the pods wait for it'),
     applied('that release'),
   ),
   featureCompatibilityVersion: row(

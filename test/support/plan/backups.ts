@@ -26,7 +26,6 @@ import type { PbmInventory } from '../../../src/protocol/pbm/contract.ts';
 import { desired, host, observed, running, seen } from './fixtures.ts';
 
 const FEATURES: readonly Feature[] = [
-  'hostAddress',
   'resizeOplog',
   'applySettings',
   'storageMarker',

@@ -48,7 +48,7 @@ test.each([
     { security: { tls: { mode: 'preferTLS' } } },
   ],
   [
-    'to enable it, set spec.security.tls.enabled: true',
+    'to require it, set spec.security.tls.enabled: true',
     RS,
     `${RS}, ${TLS}`,
     { security: { tls: { mode: 'requireTLS' } } },

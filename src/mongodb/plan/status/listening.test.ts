@@ -59,10 +59,6 @@ test('chosen addresses are no problem, but the database is not called private', 
 });
 
 test('a new database needs a current agent, and a restart after its upgrade', () => {
-  const onOldAgent = database({}, {}, { features: [] });
-  expect([onOldAgent.reason, onOldAgent.problem?.message]).toEqual([
-    'AllAddresses',
-    expect.stringContaining('may listen'),
-  ]);
+  expect(database({}, {}, { features: [] }).reason).toBe('AllAddresses');
   expect(database({}, {}, WIDE).problem?.remedies?.[0]?.command).toBe('belay restart orders -n default');
 });

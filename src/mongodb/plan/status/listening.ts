@@ -1,40 +1,24 @@
 /** The problem of members that listen on more addresses than the user has declared. */
-import { manual, patchSpec, type Remedy } from '../../../model/remedies/remedy.ts';
-import { limitation } from '../../../protocol/features.ts';
-import { listensWidely, undeclaredText, withUnknownAddresses } from '../changes/exposure/listening.ts';
+import { patchSpec, type Remedy } from '../../../model/remedies/remedy.ts';
+import { listensWidely, undeclaredText } from '../changes/exposure/listening.ts';
 import { restartBlock } from '../changes/rollout/availability.ts';
 import { needsConfig } from '../core/pendingChange.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem } from '../core/problems.ts';
 
-const CODE = 'ListensOnAllAddresses';
-
 export function listeningProblems(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state, all } = input;
   if (desired.listenOn === 'AllAddresses' || desired.deleting !== null) return [];
-  const confined = state.goal?.confined === true;
   const wide = all.filter((view) => listensWidely(view) && !view.facts?.listening?.allByFlag);
-  if (wide.length > 0) {
-    const keep = patchSpec('if clients use these addresses, keep them', 'spec.listenOn', {
-      spec: { listenOn: 'AllAddresses' },
-    });
-    if (!confined) return [problem(CODE, undeclaredText(wide), confine(input), keep)];
-    // A rollout that is still due applies the addresses.
-    const restart: readonly Remedy[] = wide.some(({ member }) => needsConfig(state, member))
-      ? []
-      : [{ action: 'RestartMembers', description: 'restart the members one at a time' }];
-    return [problem(CODE, undeclaredText(wide), ...restart)];
-  }
-  const [unknown] = confined ? withUnknownAddresses(input) : [];
-  if (unknown === undefined) return [];
-  const { name, host } = unknown.member;
-  return [
-    problem(
-      CODE,
-      `${name} may listen on all addresses, because ${limitation(host, 'hostAddress')}`,
-      manual(`upgrade the agent on ${host}`),
-    ),
-  ];
+  if (wide.length === 0) return [];
+  const keep = patchSpec('if clients use these addresses, keep them', 'spec.listenOn', {
+    spec: { listenOn: 'AllAddresses' },
+  });
+  const restart: Remedy = { action: 'RestartMembers', description: 'restart the members one at a time' };
+  // Members that an older agent started need a restart. A rollout that is still due provides one.
+  const restarts = wide.some(({ member }) => needsConfig(state, member)) ? [] : [restart];
+  const remedies = state.goal?.confined ? restarts : [confine(input), keep];
+  return [problem('ListensOnAllAddresses', undeclaredText(wide), ...remedies)];
 }
 
 function confine(input: PlannerInput): Remedy {
