@@ -12,6 +12,7 @@ export const MAJORITY = { writeConcern: { w: 'majority' } } as const;
 export const USER_NOT_FOUND = 11;
 export const NAMESPACE_NOT_FOUND = 26;
 export const DUPLICATE_KEY = 11_000;
+export const ROLE_EXISTS = 51_002;
 
 /** Whether a router has sent this reply to `hello`. */
 export const isRouterReply = (hello: Document): boolean => hello['msg'] === 'isdbgrid';

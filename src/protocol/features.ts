@@ -92,6 +92,9 @@ const LIMITATIONS = {
   servingProcess: 'check that a member is as the plan saw it',
   /** Includes reporting where they listen. */
   hostAddress: "limit members to the host's address",
+  /** Includes removing a profile without ending the restorable range. */
+  pbmKeyFile: "keep a storage's keys out of PBM's configuration",
+  blockReads: 'refuse reads during a logical restore',
 } as const satisfies Record<string, Limitation>;
 
 export type Feature = keyof typeof LIMITATIONS;

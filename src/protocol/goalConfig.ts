@@ -168,7 +168,12 @@ const databaseCommands = {
   /** Revokes the roles of all users except the named ones in `admin`. */
   suspendUsers: { as: login, except: list(text) },
   /** On the primary or a router. Users with the `restore` role bypass the block. */
-  setWriteBlock: { as: login, blocked: flag },
+  setWriteBlock: {
+    as: login,
+    blocked: flag,
+    /** Until the block ends, the users who can read these databases have no roles, except the named ones in `admin`. */
+    reads: object({ databases: list(text), except: list(text) }).exactOptional(),
+  },
   /** Drops each `db.collection` or `db.*`. An empty list drops all application databases. */
   dropData: { as: login, namespaces: list(text) },
   /** Like `reconcileUsers`, but logs in as a member. */

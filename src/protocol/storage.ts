@@ -7,6 +7,9 @@ const readOnly = flag.exactOptional();
 const remote = { prefix: text, credential: secretText.exactOptional() };
 const remoteBucket = { ...remote, bucket: text, endpointUrl: text.exactOptional() };
 
+export const s3Keys = object({ accessKeyId: secretText, secretAccessKey: secretText });
+export type S3Keys = z.output<typeof s3Keys>;
+
 /** `prefix` and `path` are complete: they include the database's own directory. */
 export const storage = union('type', {
   filesystem: {
@@ -25,7 +28,7 @@ export const storage = union('type', {
     insecureSkipTLSVerify: flag.exactOptional(),
     caPem: text.exactOptional(),
     /** Absent: the identity of the host. */
-    credentials: object({ accessKeyId: secretText, secretAccessKey: secretText }).exactOptional(),
+    credentials: s3Keys.exactOptional(),
     serverSideEncryption: object({ algorithm: text, kmsKeyId: text.exactOptional() }).exactOptional(),
     /** Only the versions of this time are read. */
     asOf: text.exactOptional(),

@@ -27,6 +27,8 @@ export interface TestS3 {
   readonly secretAccessKey: string;
   /** These keys may only list and read. */
   readonly readOnlyKeys: Pick<TestS3, 'accessKeyId' | 'secretAccessKey'>;
+  /** Other keys with all rights. */
+  readonly spareKeys: TestS3['readOnlyKeys'];
   /** Empty without TLS. */
   readonly caPem: string;
   storage(prefix?: string): S3Storage;
@@ -108,9 +110,13 @@ export async function startS3({
   const weed = await installWeed();
   const directory = mkdtempSync(join(tmpdir(), 'belay-s3-'));
   const [accessKey, secretKey] = [randomBytes(10).toString('hex'), randomBytes(20).toString('hex')];
+  const spareKeys = { accessKeyId: `${accessKey}new`, secretAccessKey: randomBytes(20).toString('hex') };
   const identity = {
     name: 'test',
-    credentials: [{ accessKey, secretKey }],
+    credentials: [
+      { accessKey, secretKey },
+      { accessKey: spareKeys.accessKeyId, secretKey: spareKeys.secretAccessKey },
+    ],
     actions: ['Admin', 'Read', 'Write', 'List'],
   };
   const readOnlyKeys = { accessKeyId: `${accessKey}ro`, secretAccessKey: randomBytes(20).toString('hex') };
@@ -149,6 +155,7 @@ export async function startS3({
     accessKeyId: accessKey,
     secretAccessKey: secretKey,
     readOnlyKeys,
+    spareKeys,
     caPem,
     storage,
     keys: async (prefix = '') => {

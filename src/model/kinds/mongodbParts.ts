@@ -228,7 +228,7 @@ export const backupSchema = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Let Belay replace the configuration of a PBM installation that an adopted replica set already has. Without it, Belay takes no backups of such a set.',
+      'Let Belay replace the configuration of a PBM installation that an adopted replica set already has. Without it, Belay takes only snapshots of such a set.',
     ),
 });
 export type BackupPolicy = DeepReadonly<z.output<typeof backupSchema>>;

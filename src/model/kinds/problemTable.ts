@@ -289,6 +289,7 @@ const WARNINGS = {
     BackupsOffByOldDefault: ['spec.backup is from before 0.8.0, and takes no backups.', { alert: 'UnsafeSetting', delay: 0 }],
     UnencryptedByOldDefault: ['spec.backup is from before 0.8.0, and writes unencrypted backups or oplog slices.', { alert: 'UnsafeSetting', delay: 0 }],
     BackupsUnencrypted: 'Some backups are not encrypted, although their storage has a password.',
+    StorageKeysExposed: ["PBM has stored a storage's S3 keys in the database, and they have not changed since.", { category: 'Security', alert: 'UnsafeSetting', delay: 0 }],
     PbmUnconfined: 'A host cannot confine pbm-agent to the directories of its database.',
     PbmReleaseFlawed: 'The PBM release in use has a known defect.',
     LogicalBackupsWillFail: 'After the FCV is raised to 9.0, logical backups with time series collections cannot be restored.',

@@ -16,7 +16,7 @@ import {
   type UnionOf,
   unchecked,
 } from '../schema.ts';
-import { storage } from '../storage.ts';
+import { s3Keys, storage } from '../storage.ts';
 
 /** PBM's part of a member's `BackupGoal`. */
 export const pbmGoalFields = {
@@ -26,6 +26,8 @@ export const pbmGoalFields = {
   nextLogin: login.exactOptional(),
   /** The CAs of all S3 storages in use, trusted in addition to the system's. */
   storageCaPem: text.exactOptional(),
+  /** PBM uses these keys, and not the host's identity, for an S3 storage that has none in its config. Empty: their Secret is missing. */
+  keyFile: object({ keys: s3Keys.exactOptional() }).exactOptional(),
   /** The only backup directories that pbm-agent may see. Absent: it is not confined. */
   storagePaths: list(text.startsWith('/')).exactOptional(),
   /** A physical restore: neither mongod nor pbm-agent is started again after it exits. */
@@ -36,10 +38,14 @@ export const pbmGoalFields = {
   withoutPbm: flag.exactOptional(),
 };
 
+/** With `keyFile`, every member has the storage's keys from its goal, so PBM's config gets none. */
+const configuredStorage = { storage, keyFile: flag.exactOptional() };
+export type ConfiguredStorage = ObjectOf<typeof configuredStorage>;
+
 export const pbmJobs = {
   /** Replaces PBM's config. If the storage changes, or with `resync`, it ends when the resync has ended. */
   configure: {
-    storage,
+    ...configuredStorage,
     pitr: object({ enabled: flag, oplogSpanMin: number.exactOptional(), compression: text.exactOptional() }),
     resync: flag.exactOptional(),
     /** The resync need only find this backup, and its oplog up to `time`. */
@@ -55,7 +61,7 @@ export const pbmJobs = {
   /** Turning it off ends when oplog slicing has stopped or, with `saveRest`, when the oplog after the last chunk is saved. */
   setPitr: { enabled: flag, saveRest: flag.exactOptional() },
   /** Adds or replaces a profile and reads its backups. */
-  addProfile: { name: identifier, storage },
+  addProfile: { name: identifier, ...configuredStorage },
   removeProfile: { name: identifier },
   resync: { profile: identifier.exactOptional() },
   backup: {
@@ -85,6 +91,8 @@ export const pbmJobs = {
     memoryBytes: number.exactOptional(),
     /** Users, as `db.name`, whose passwords a logical restore disables. */
     replacedPasswords: list(text).exactOptional(),
+    /** Until the data of a full logical restore is complete, only these users of `admin` can log in. */
+    admittedUsers: list(text).exactOptional(),
     /** Leaves the oplog and the result as PBM has them. */
     skipChecks: flag.exactOptional(),
   },

@@ -128,7 +128,7 @@ test('without directories to return to, a failure restores the safety backup', a
   expect(setAside()).toEqual([]);
 });
 
-test('with nothing kept, writes stay blocked until a restore succeeds', async () => {
+test('with nothing kept, the application stays locked out until a restore succeeds', async () => {
   await failRestore(
     db,
     'reckless',
@@ -136,7 +136,7 @@ test('with nothing kept, writes stay blocked until a restore succeeds', async ()
     'shop.orders',
   );
   await db.blocked('RestoreFailed');
-  await expect(client.db('shop').collection('later').insertOne({})).rejects.toThrow(/writes blocked/i);
+  await expect(client.db('shop').collection('later').insertOne({})).rejects.toThrow(/not authorized/i);
   await restore(db, 'repair', { backup: 'first' });
   await expectServing(BACKED_UP);
 });

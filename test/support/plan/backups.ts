@@ -23,6 +23,7 @@ import type { BackupFacts, BackupJobReport } from '../../../src/protocol/backups
 import type { VolumeFacts } from '../../../src/protocol/facts.ts';
 import type { Feature } from '../../../src/protocol/features.ts';
 import type { PbmInventory } from '../../../src/protocol/pbm/contract.ts';
+import { PBM_SCHEDULES } from '../pbmSchedules.ts';
 import { desired, host, observed, running, seen } from './fixtures.ts';
 
 const FEATURES: readonly Feature[] = [
@@ -76,7 +77,7 @@ export class BackupFixture {
     this.desired = spec({
       backup: {
         storage: 'main',
-        schedules: [],
+        schedules: policy.pitr ? [] : PBM_SCHEDULES.map((schedule) => ({ ...schedule, keep: 7 })),
         compression: 's2',
         pitr: false,
         oplogSpan: MINUTE,

@@ -308,7 +308,7 @@ spec:
                     drill: {description: "Scheduled restore drills, and the defaults of belay backup drill.", x-kubernetes-preserve-unknown-fields: true}
                     snapshotMethod: {description: "How a snapshot copies a volume without reflinks. Locked, the default, keeps the member under fsyncLock while the changed files are read. Online locks it briefly and pauses its checkpoints, so a crash during the copy takes longer to recover from.", x-kubernetes-preserve-unknown-fields: true}
                     maxWriteStall: {description: "Let a snapshot stall writes for at most this long, from 1s to 1m, when they need the member that it locks, for example while another is down. Needs snapshotMethod Online, or data volumes with reflinks, such as XFS. If omitted, 10s with maintenance.interruption Allowed, and otherwise no stall.", x-kubernetes-preserve-unknown-fields: true}
-                    replacePbmConfig: {description: "Let Belay replace the configuration of a PBM installation that an adopted replica set already has. Without it, Belay takes no backups of such a set.", x-kubernetes-preserve-unknown-fields: true}
+                    replacePbmConfig: {description: "Let Belay replace the configuration of a PBM installation that an adopted replica set already has. Without it, Belay takes only snapshots of such a set.", x-kubernetes-preserve-unknown-fields: true}
                 security:
                   description: TLS, authentication and roles.
                   type: object

@@ -17,6 +17,7 @@ import {
   notPrimary,
 } from '../../core/database/commandContext.ts';
 import { internalLogin } from '../../core/database/mongo.ts';
+import { returnLogins, returnRoles, withholdRoles } from '../../core/database/withheldAccess.ts';
 import { refusedHere } from './localRefusals.ts';
 import { reconcileUsers } from './users.ts';
 
@@ -66,9 +67,13 @@ async function findRenamed(db: Db, selected: Readonly<Record<string, string>>): 
 
 export async function setWriteBlock(
   context: CommandContext,
-  { as, blocked }: CommandOf<'setWriteBlock'>,
+  { as, blocked, reads }: CommandOf<'setWriteBlock'>,
 ): Promise<CommandOutcome> {
   await admin(context, as).command({ setUserWriteBlockMode: 1, global: blocked });
+  if (reads) await withholdRoles(admin(context, as).client, reads.databases, reads.except);
+  if (blocked) return done();
+  await returnRoles(admin(context, as).client);
+  if (context.config.role === 'replicaSet') await returnLogins(admin(context, as).client);
   return done();
 }
 

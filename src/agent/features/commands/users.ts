@@ -3,7 +3,7 @@ import { createHash, createHmac, pbkdf2, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import type { Db, Document, UpdateResult } from 'mongodb';
 import type { Secret } from '../../../base/secret.ts';
-import { USER_NOT_FOUND, unless } from '../../../driver/command.ts';
+import { ROLE_EXISTS, USER_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { parseUserCredentials, SCRAM, type ScramCredentials } from '../../../model/mongodb/scram.ts';
 import type {
   CommandOf,
@@ -20,7 +20,6 @@ import { type Refusal, refused } from '../../core/database/refusals.ts';
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
 const USER_EXISTS = 51003;
-const ROLE_EXISTS = 51002;
 const ROLE_NOT_FOUND = 31;
 const INVALID_NAMESPACE = 73;
 

@@ -29,5 +29,5 @@ test('the plan is empty while backups work, and shows how they are disabled', ()
   expect(planOf(fixture)).toEqual([]);
   const { backup: _, ...disabled } = fixture.desired;
   fixture.desired = disabled;
-  expect(planOf(fixture)).toEqual(['stop pbm-agent; existing backups are kept']);
+  expect(planOf(fixture)).toEqual(['stop the backups; existing backups are kept']);
 });

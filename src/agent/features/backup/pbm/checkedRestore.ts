@@ -30,6 +30,7 @@ import { causeOfOutput } from '../../../../model/kinds/restoreCause.ts';
 import { REPLAY_FAILED, UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { disablePasswords } from '../../../core/database/disabledPasswords.ts';
+import { returnLogins, withholdLogins } from '../../../core/database/withheldAccess.ts';
 import type { JobResult } from '../queue/queue.ts';
 import type { TransferJob } from './cli.ts';
 import { aliasOf } from './collections.ts';
@@ -68,9 +69,7 @@ export async function runCheckedRestore(context: JobContext, job: RestoreJob): P
       backup: usesCopy(context) ? aliasOf(job.backup) : job.backup,
       orderedInserts: inspection !== undefined && hasCappedData(inspection),
     };
-    const result = await withPasswordsDisabled(context, job.replacedPasswords, () =>
-      runTransfer(context, transfer),
-    );
+    const result = await withLoginsDisabled(context, job, () => runTransfer(context, transfer));
     if (result.state === 'failed')
       return { ...withPbmCause(result), ...(await diagnose(context, job, result.message)) };
     return result.state === 'succeeded' && !job.skipChecks ? await repair(context, job, inspection) : result;
@@ -222,6 +221,8 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
       await onEachPrimary(checkDocuments);
       context.save({ documentsChecked: true });
     }
+    // The users are compared next. Without these checks, the end of the write block admits them.
+    if (job.admittedUsers) await onEachPrimary(returnLogins);
     const restored = [...sets].map(
       ([name, { corrections }]) =>
         [name, { name: targets.get(name) ?? name, changes: corrections.settings }] as const,
@@ -246,20 +247,22 @@ const SWEEP_INTERVAL: Millis = 20;
 
 /**
  * PBM loads the backup's users into `pbmRUsers` with the data, copies them to `system.users` afterwards, and then replays their
- * changes. It has no option to leave them out.
+ * changes. It has no option to leave them out, so they would have replaced passwords, and could read during the replay.
  */
-async function withPasswordsDisabled<T>(
+async function withLoginsDisabled<T>(
   { access, collections, signal }: JobContext,
-  users: readonly string[] | undefined,
+  { replacedPasswords, admittedUsers }: RestoreJob,
   restore: () => Promise<T>,
 ): Promise<T> {
-  if (users === undefined) return restore();
+  if (replacedPasswords === undefined && admittedUsers === undefined) return restore();
   let running = true;
   const sweep = async (client: MongoClient): Promise<void> => {
     for (let last = false; !last; await sleep(SWEEP_INTERVAL)) {
       last = !running;
-      await disablePasswords(client, users, 'pbmRUsers');
-      await disablePasswords(client, users);
+      for (const collection of ['pbmRUsers', 'system.users']) {
+        if (admittedUsers) await withholdLogins(client, admittedUsers, collection);
+        if (replacedPasswords) await disablePasswords(client, replacedPasswords, collection);
+      }
     }
   };
   // An election must not end the watch, nor fail the restore.

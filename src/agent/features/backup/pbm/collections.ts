@@ -50,9 +50,12 @@ interface Lock {
   readonly stale: boolean;
 }
 
+/** Neither PBM's query for its main config nor that for its profiles matches this value of `profile`. */
+const REMOVED = 'removed';
+
 interface Config {
   readonly name?: string;
-  readonly profile?: boolean;
+  readonly profile?: boolean | typeof REMOVED;
   readonly epoch?: Timestamp;
   readonly pitr?: { readonly enabled?: boolean; readonly oplogOnly?: boolean };
   readonly storage?: StoredConfig;
@@ -191,14 +194,13 @@ export class PbmCollections {
     return found?.['last_write_ts'];
   }
 
-  async hasProfile(name: string): Promise<boolean> {
-    return (await this.#configs()).some((config) => config.profile && config.name === name);
-  }
-
-  /** Removes a profile and the records of its backups, like `pbm profile remove`. */
-  async deleteProfile(name: string): Promise<void> {
+  /**
+   * Removes a profile and the records of its backups. `pbm profile remove` would delete its document, which in the oplog
+   * marks a return to other data and ends the restorable range.
+   */
+  async removeProfile(name: string): Promise<void> {
     await this.#collection('pbmBackups').deleteMany({ 'store.profile': true, 'store.name': name }, MAJORITY);
-    await this.#collection('pbmConfig').deleteOne({ profile: true, name }, MAJORITY);
+    await this.#collection('pbmConfig').replaceOne({ profile: true, name }, { profile: REMOVED }, MAJORITY);
   }
 
   /** Null unless slicing is enabled and PBM is doing nothing. */

@@ -152,7 +152,16 @@ async function clearConfig(context: CommandContext, sameData = false): Promise<C
   if (sameData) await unless([NAMESPACE_NOT_FOUND], db.command({ drop: 'pbmConfig', ...UNTIL_MAJORITY }));
   for (const name of ['pbmConfig', 'pbmBackups', 'pbmPITRChunks', 'pbmLock', 'pbmLockOp'])
     await db.collection(name).deleteMany({}, UNTIL_MAJORITY);
+  await removeKeysFromQueue(db);
   return done();
+}
+
+/** PBM's queue keeps old commands, and the command that adds a profile has the profile's storage. */
+export async function removeKeysFromQueue(admin: Db): Promise<void> {
+  const $or = ['s3', 'minio'].map((client) => ({
+    [`profile.storage.${client}.credentials.secret-access-key`]: { $gt: '' },
+  }));
+  await admin.collection('pbmCmd').deleteMany({ $or }, MAJORITY);
 }
 
 /** Drops PBM's collections from restored data. They would have PBM save this database's oplog among the source's. */

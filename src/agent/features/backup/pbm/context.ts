@@ -159,12 +159,20 @@ export interface PbmAccess {
 export const pbmAccess = (collections: PbmCollections, session: Session): PbmAccess => ({
   async withStorage(work, profile) {
     const storage = await collections.storage(profile);
-    const { storagePaths, storageMarkers, storageCaPem: caPem } = session.goal;
+    const { storagePaths, storageMarkers, storageCaPem: caPem, keyFile } = session.goal;
     // A database's administrator can edit PBM's configuration, and this process is not confined.
     if (storage.type === 'filesystem' && storagePaths?.includes(storage.path) === false)
       throw new Error(`PBM is configured for ${storage.path}, which is not a storage of this database`);
     const marker = storageMarkers?.find(({ path }) => path === storageLocation(storage))?.file;
-    const checked = { ...storage, ...(caPem && { caPem }), ...(marker && { marker }) };
+    const credentials = storage.type === 's3' && (storage.credentials ?? keyFile?.keys);
+    if (keyFile && credentials === undefined)
+      throw new Error("the Secret with the storage's keys is missing");
+    const checked = {
+      ...storage,
+      ...(credentials && { credentials }),
+      ...(caPem && { caPem }),
+      ...(marker && { marker }),
+    };
     // The mount may have gone meanwhile, and then the files only seemed to be missing.
     return withStorage(checked, session.signal, (files) => work(files).finally(() => requireMarker(checked)));
   },

@@ -17,6 +17,7 @@ import type { JobResult } from '../queue/queue.ts';
 import { runCheckedBackup } from './checkedBackup.ts';
 import { runCheckedRestore } from './checkedRestore.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
+import { removeKeysFromQueue } from './commands.ts';
 import {
   type JobContext,
   PICKUP_TIMEOUT,
@@ -35,7 +36,7 @@ import {
   recordForRestore,
   UnknownFormat,
 } from './records.ts';
-import { storageConfig } from './storageConfig.ts';
+import { asConfigured, storageConfig } from './storageConfig.ts';
 
 type JobOf<Kind> = Extract<BackupJob, { kind: Kind }>;
 
@@ -50,12 +51,15 @@ async function runRepeatable(context: JobContext, job: Exclude<PbmJob, TransferJ
       if (job.saveRest) return saveRestOfOplog(context, () => slicingStopped(context));
       return job.enabled || slicingStopped(context);
     case 'addProfile':
-      if (job.name === profileName(RESERVED_PROFILE)) await removeProfile(context, RESERVED_PROFILE);
-      await removeProfile(context, job.name);
-      await send(context, ['profile', 'add', job.name], { storage: await prepare(context, job.storage) });
+      if (job.name === profileName(RESERVED_PROFILE))
+        await context.collections.removeProfile(RESERVED_PROFILE);
+      await context.collections.removeProfile(job.name);
+      await send(context, ['profile', 'add', job.name], {
+        storage: await prepare(context, asConfigured(job)),
+      });
       return send(context, ['profile', 'sync', job.name]);
     case 'removeProfile':
-      return removeProfile(context, job.name);
+      return context.collections.removeProfile(job.name);
     case 'resync':
       return send(context, job.profile === undefined ? RESYNC : ['profile', 'sync', job.profile]);
     case 'deleteBackup':
@@ -80,13 +84,13 @@ async function deletePitr(context: JobContext, job: JobOf<'deletePitr'>): Promis
 }
 
 async function configure(context: JobContext, job: JobOf<'configure'>): Promise<void> {
-  const unchanged = await context.collections.usesStorage(job.storage);
+  const unchanged = await context.collections.usesStorage(asConfigured(job));
   const { enabled, oplogSpanMin, compression } = job.pitr;
   const { oplogOnly } = job;
   const resync = job.resync || context.retry || !unchanged;
   const paused = oplogOnly && (resync || oplogOnly.restart || !(await continuesSavedOplog(context)));
   const config = {
-    storage: await prepare(context, job.storage),
+    storage: await prepare(context, asConfigured(job)),
     pitr: { enabled: enabled && !paused, oplogSpanMin, compression, ...(oplogOnly && { oplogOnly: true }) },
   };
   const recorded = resync && (await writeRecords(context, job, config.storage));
@@ -134,13 +138,6 @@ async function prepare({ process }: JobContext, storage: StorageTarget): Promise
   await requireMarker(storage);
   if (storage.type === 'filesystem') await mountOf(storage).calls.makeDirectory(storage.path);
   return storageConfig(storage, (await process.build()).version);
-}
-
-async function removeProfile(context: JobContext, name: string): Promise<void> {
-  if (!(await context.collections.hasProfile(name))) return;
-  // An earlier Belay created it, and a newer PBM does not accept its name.
-  if (name === RESERVED_PROFILE) await context.collections.deleteProfile(name);
-  else await send(context, ['profile', 'remove', name]);
 }
 
 async function deleteBackup(context: JobContext, name: string): Promise<void> {
@@ -198,6 +195,7 @@ export async function runPbmJob(context: JobContext, job: PbmJob): Promise<JobRe
     if (job.kind === 'backup') return await runCheckedBackup(context, job);
     if (job.kind === 'restore') return await runCheckedRestore(context, job);
     await runRepeatable(context, job);
+    await removeKeysFromQueue(context.cluster.primary().db('admin'));
     return { state: 'succeeded', message: '' };
   } catch (error) {
     return {

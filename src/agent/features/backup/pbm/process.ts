@@ -34,6 +34,7 @@ import type { Endpoint } from '../../../core/database/mongo.ts';
 import { launch, signal } from '../../../core/process/launch.ts';
 import { runPbm } from './cli.ts';
 import { Confinement } from './confinement.ts';
+import { KeyFile } from './keyFile.ts';
 import {
   agentEnvironment,
   allowAllCpus,
@@ -74,6 +75,8 @@ interface Settings {
   readonly mongodVersion: string;
   /** Only their presence needs a restart. */
   readonly storagePaths?: readonly string[] | undefined;
+  /** PBM reads its S3 keys from `keyFile`. */
+  readonly hasKeyFile?: true;
   /** A change waits until PBM is idle. */
   readonly budget: Bytes;
   /** During a physical restore, the cache of the mongod that PBM runs. pbm-agent exits when that restore ends. */
@@ -103,6 +106,7 @@ export class PbmProcess {
   shortage: { readonly at: Millis; readonly message: string } | null = null;
   /** How the mongod that this process ran for a physical restore has failed. */
   mongodFailure: string | null = null;
+  readonly keyFile: KeyFile;
   #oomKills = 0;
   #stopWatch = (): void => {};
   readonly #options: PbmProcessOptions;
@@ -123,6 +127,7 @@ export class PbmProcess {
     this.#options = options;
     this.#redactor = redactor;
     this.#confinement = new Confinement(options.directory);
+    this.keyFile = new KeyFile(options.directory);
     this.#signal = closed;
     const config = this.#path('pbm-agent.yaml');
     this.#process = findByConfig(new Set([config])).get(config) ?? null;
@@ -319,7 +324,10 @@ export class PbmProcess {
   #environment(): Record<string, string> {
     const ca = this.#path('storage-ca.pem');
     // Go reads the system's certificate directories in addition to this file.
-    return { ...inheritedEnvironment(), ...(readText(ca) ? { SSL_CERT_FILE: ca } : {}) };
+    return {
+      ...this.keyFile.applyTo(inheritedEnvironment()),
+      ...(readText(ca) ? { SSL_CERT_FILE: ca } : {}),
+    };
   }
 
   /** A pipe would break when the agent stops, so raw output passes through a private file. */

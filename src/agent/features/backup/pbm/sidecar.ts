@@ -105,6 +105,7 @@ export class Sidecar {
     if (goal.physicalRestore) this.#keptConfig.keep(database, goal);
     if (!goal.run || goal.withoutPbm || config.run === 'stopped') {
       await process.stop();
+      process.keyFile.follow(undefined);
       process.status = { agent: 'stopped', message: '' };
       return !goal.run || config.run !== 'stopped';
     }
@@ -132,6 +133,7 @@ export class Sidecar {
     const endpoint = clusterEndpoint(config);
     const login = await this.#login(goal, endpoint);
     signal.throwIfAborted();
+    this.process.keyFile.follow(goal.keyFile);
     await this.process.converge(
       {
         endpoint,
@@ -140,6 +142,7 @@ export class Sidecar {
         mongodVersion: this.#member.mongodVersion() ?? config.version,
         budget: pbmBudget(config.limits.memoryBytes),
         ...(goal.physicalRestore && { restoreCacheGb: config.cacheGb }),
+        ...(goal.keyFile && { hasKeyFile: true }),
         host: config.certificateName,
         storagePaths: goal.storagePaths?.filter((path) => !unmounted.some((marker) => marker.path === path)),
       },

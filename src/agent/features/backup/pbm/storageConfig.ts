@@ -3,7 +3,15 @@
 import type { Document } from 'mongodb';
 import { secret } from '../../../../base/secret.ts';
 import { compareVersions } from '../../../../model/index.ts';
+import type { ConfiguredStorage } from '../../../../protocol/pbm/contract.ts';
 import type { StorageTarget } from '../../../../protocol/storage.ts';
+
+/** The storage as PBM's configuration has it. */
+export function asConfigured({ storage, keyFile }: ConfiguredStorage): StorageTarget {
+  if (!keyFile || storage.type !== 's3') return storage;
+  const { credentials: _, ...bucket } = storage;
+  return bucket;
+}
 
 export function storageConfig(storage: StorageTarget, pbmVersion: string): object {
   if (storage.type === 'filesystem') return { type: 'filesystem', filesystem: { path: storage.path } };

@@ -142,11 +142,15 @@ export async function observeBackups(
   );
   refuseSharedLocations(storages, destinations, state.backup?.used ?? []);
   const hosts = state.members.flatMap(({ host }) => agents.host(host ?? '')?.facts ?? []);
+  const source = state.restore?.active?.source;
+  const restored =
+    source && informer.get({ kind: 'BackupStorage', namespace: source.namespace, name: source.storage });
   return {
     restoreObjects,
     backup: {
       backups,
       storages,
+      sourceAccess: restored ? await deps.storages.s3Access(restored) : undefined,
       isSteady: deps.archiveEnds.isSteady(object.metadata.uid),
       removedMembers: removedMembersOf(agents, state),
       replacedAt: replacedAt(informer, restoreObjects, state),
@@ -287,6 +291,7 @@ async function observeStorage(
   return {
     location: storageLocation(folderOf(storage.spec, prefix)),
     revision: await storages.revision(storage),
+    s3: await storages.s3Access(storage),
     encrypted: storage.spec.encryption !== undefined,
     ...(storage.spec.requireEncryptedClones === false && { allowsUnencryptedClones: true }),
     ...(usesRclone(folderOf(storage.spec, prefix)) && { snapshotsOnly: true }),

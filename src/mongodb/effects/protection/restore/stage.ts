@@ -5,7 +5,7 @@ import type { StorageTarget } from '../../../../protocol/storage.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import { type PlannerInput, withViews } from '../../../plan/core/planner.ts';
 import type { ActiveRestore, RestoreSource, StageStep } from '../../../plan/protection/restore/types.ts';
-import { systemUsers } from '../../changes/users/systemUsers.ts';
+import { invalidateRouterCaches, systemUsers } from '../../changes/users/systemUsers.ts';
 import { command, commandAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { managedRoles } from '../../core/systemUsers.ts';
@@ -33,7 +33,12 @@ export const stage =
   };
 
 export const setWriteBlock = (blocked: boolean): StepEffect<StageStep> =>
-  stage((work, via) => commandAs(work, via, 'backup', { kind: 'setWriteBlock', blocked }));
+  stage(async (work, via, { namespaces }) => {
+    const effect = await commandAs(work, via, 'backup', { kind: 'setWriteBlock', blocked });
+    // The readers of restored collections have their roles again.
+    if (!blocked && namespaces.length > 0) await invalidateRouterCaches(work, via);
+    return effect;
+  });
 
 export const inputOf = ({ state, desired, reading, clock }: Work): PlannerInput =>
   withViews({ state, desired, observed: reading, now: clock.now() });

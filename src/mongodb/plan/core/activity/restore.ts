@@ -56,9 +56,11 @@ export function restoreStopsBackups(state: State): boolean {
 
 export const stopsPbmAgents = ({ restore }: State): boolean => restore?.active?.stage === 'stopPbmAgents';
 
-/** Applications get no access while their writes would be lost to the next restore. */
+/** Applications get no access while they would read incomplete data, and their writes would be lost to the next restore. */
 export const withholdsUsers = (state: State): boolean =>
-  damageOf(state)?.namespaces.length === 0 ||
+  damageOf(state) !== undefined ||
+  // That stage gives users their earlier roles, which must not replace a change.
+  state.restore?.active?.stage === 'unblockWrites' ||
   (awaitsClone(state) && state.restore?.active?.outcome?.state !== 'Succeeded');
 
 /** The user in `admin` that pbm-agent must log in as, and the sealed secret with its password. Null: `backup`. */

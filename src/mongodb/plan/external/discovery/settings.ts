@@ -161,10 +161,10 @@ export function pbmFinding({ storage, pitr, agents }: ExistingPbm, policy?: Poli
   const misleading = pitr ? ', although pbm status still shows PITR as on' : '';
   const stop = `stop pbm-agent${agents.length > 0 ? ` on ${formatList(agents)}` : ' beside the old members'}${moved ? '' : ' at the stage AwaitingFinish'}`;
   const message = `the replica set has its own PBM, with the storage ${storage}; ${when}${misleading}`;
-  if (policy?.continuous && !policy.replacePbmConfig)
+  if (policy && (policy.continuous || !policy.pitr) && !policy.replacePbmConfig)
     return warning(
       'ExistingPbm',
-      `${message}; Belay leaves its configuration alone, and keeps the recovery window without PBM`,
+      `${message}; Belay leaves its configuration alone, and ${policy.continuous ? 'keeps the recovery window without PBM' : 'takes only snapshots'}`,
       `before a restore in place or a logical backup, set ${REPLACE_FIELD} to true, and ${stop}`,
     );
   if (policy?.replacePbmConfig !== true)

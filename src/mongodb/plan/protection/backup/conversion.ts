@@ -4,6 +4,7 @@ import { WINDOW_FIELD } from '../../../../model/kinds/recoveryWindow.ts';
 import { shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import { compareSeries, VIEWLESS_FCV } from '../../../../model/mongodb/series.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
+import { namesPbm } from '../../core/activity/backup.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
 import { hasBase } from './catalog/backups.ts';
@@ -17,11 +18,13 @@ function remedyOf(input: PlannerInput): Remedy | null {
     return manual(
       'keep the current FCV, because Belay takes no snapshots of a sharded cluster on this series',
     );
-  if (!isContinuous(input))
+  if (namesPbm(input.desired))
     return editSpec(`set ${WINDOW_FIELD}, and raise the FCV after its first snapshot`, WINDOW_FIELD);
   if (backup.schedules.some(({ type }) => type === 'logical'))
     return editSpec('change the logical schedules to the type snapshot', 'spec.backup.schedules');
-  return hasBase(input) ? null : manual("raise the FCV after the recovery window's first snapshot");
+  return hasBase(input) || !isContinuous(input)
+    ? null
+    : manual("raise the FCV after the recovery window's first snapshot");
 }
 
 /** Belay does not know which collections a database has. After the conversion, the check of each backup finds them. */

@@ -35,7 +35,7 @@ function goalOf(input: PlannerInput, view: MemberView): MemberGoal {
 /** Changes with all that the agent is sent. It equals the hash of earlier releases, so that an upgrade restarts nothing. */
 function goalHash({ state }: PlannerInput, { run, pbm, ...archives }: MemberGoal): number {
   if (!run) return 0;
-  const { rotation, caPem, storagePaths, storageMarkers = [] } = backupState(state);
+  const { rotation, caPem, storagePaths, storageMarkers = [], keyFile } = backupState(state);
   return hash(
     stable([
       rotation,
@@ -44,6 +44,7 @@ function goalHash({ state }: PlannerInput, { run, pbm, ...archives }: MemberGoal
       inPhysicalRestore(state),
       ...(storagePaths ? [storagePaths] : []),
       ...storageMarkers,
+      ...(pbm && keyFile ? [keyFile] : []),
       ...Object.entries({ ...(!pbm && { withoutPbm: true }), ...archives }),
     ]),
   );
@@ -107,15 +108,16 @@ export function disturbsJob(input: PlannerInput, { member, run, pbm }: GoalStep)
   return goals[member]?.pbmHash !== pbmHashOf(input);
 }
 
-const goalText = (goal: GoalStep | undefined): string =>
-  !goal?.pbm || goal.archive
-    ? `${goal?.archive ? 'start' : 'stop'} archiving the oplog`
-    : `${goal.run ? 'start' : 'stop'} pbm-agent`;
+function goalText(goal: GoalStep | undefined): string {
+  if (goal?.archive) return 'start archiving the oplog';
+  if (goal?.pbm) return `${goal.run ? 'start' : 'stop'} pbm-agent`;
+  return goal?.run ? 'prepare for snapshots' : 'stop the backups';
+}
 
 /** For `belay plan`. */
 export function plannedGoalText(goal: GoalStep): string {
   if (!goal.run) return `${goalText(goal)}; existing backups are kept`;
-  return goal.pbm ? goalText(goal) : 'archive the oplog, without PBM';
+  return goal.archive && !goal.pbm ? 'archive the oplog, without PBM' : goalText(goal);
 }
 
 export const planBackupGoals: Planner = (input) => {

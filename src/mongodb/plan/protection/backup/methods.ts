@@ -1,12 +1,13 @@
 /** The list of backup methods, and which of them applies. */
 import type { PlannerInput } from '../../core/planner.ts';
 import { ARCHIVE } from './archive/method.ts';
-import { isSnapshot } from './catalog/backups.ts';
+import { isSnapshot, storageNameOf } from './catalog/backups.ts';
 import type { BackupMethod } from './method.ts';
 import { inventoryOf } from './pbm/agents.ts';
+import { pbmStorage } from './pbm/keys.ts';
 import { PBM } from './pbm/method.ts';
 import { prefersSnapshots } from './snapshots/snapshots.ts';
-import { backupState, isContinuous } from './state.ts';
+import { backupState, isContinuous, savesOplogWithPbm } from './state.ts';
 import type { BackupRequest } from './types.ts';
 
 export const METHODS: readonly BackupMethod[] = [ARCHIVE, PBM];
@@ -18,9 +19,16 @@ export const oplogMethod = (input: PlannerInput): BackupMethod => (isContinuous(
 export const oplogMethodOf = ({ continuous }: { readonly continuous?: boolean | undefined }): BackupMethod =>
   continuous ? ARCHIVE : PBM;
 
-/** The method that takes a backup. With a recovery window, a snapshot does not depend on PBM, even while other backups use it. */
+/** A snapshot depends on PBM only if PBM's oplog is to continue it. */
+export const snapshotMethod = (input: PlannerInput, storage: string): BackupMethod =>
+  savesOplogWithPbm(input) && storage === input.desired.backup?.storage ? PBM : ARCHIVE;
+
+/** The method that takes a backup. */
 export const methodFor = (input: PlannerInput, backup: BackupRequest): BackupMethod =>
-  isSnapshot(backup) ? oplogMethod(input) : PBM;
+  isSnapshot(backup) ? snapshotMethod(input, storageNameOf(input, backup)) : PBM;
+
+/** PBM reaches the storage through a profile. */
+export const usesProfile = (input: PlannerInput, storage: string): boolean => storage !== pbmStorage(input);
 
 /** The method whose agents must be ready for all of the database's backups to run. */
 export const agentMethod = ({ state }: PlannerInput): BackupMethod =>

@@ -30,7 +30,7 @@ import { destinationNames, destinationsOf } from './destinations.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { disturbsJob, goalSteps } from './goals.ts';
 import { reportOf, taskTarget } from './jobs.ts';
-import { oplogHosts } from './methods.ts';
+import { oplogHosts, usesProfile } from './methods.ts';
 import { methodSteps, nextTasks } from './methodTables.ts';
 import {
   conflictsWithJobs,
@@ -42,7 +42,7 @@ import {
 } from './queue.ts';
 import { requestedLock } from './snapshots/snapshotLock.ts';
 import { failingUpload, snapshotTask } from './snapshots/snapshots.ts';
-import { backedUpSets, backupState, isContinuous, managedUsersOf, policyOf } from './state.ts';
+import { backedUpSets, backupState, isContinuous, managedUsersOf } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, RunningJob } from './types.ts';
 
 export function planBackups(input: QueueInput, others: Plan): Plan {
@@ -218,7 +218,7 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
     type: backup.spec.type,
     compression: backup.spec.compression ?? desired.backup?.compression ?? 's2',
     storage,
-    profile: storage !== policyOf(input)?.storage,
+    profile: usesProfile(input, storage),
     provenance: {
       source: {
         uid: desired.uid,

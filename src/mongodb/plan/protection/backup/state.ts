@@ -65,6 +65,10 @@ export const isContinuous = ({ desired }: Pick<PlannerInput, 'desired'>): boolea
 export const isOnDemand = ({ desired: { backup } }: Pick<PlannerInput, 'desired'>): boolean =>
   backup !== undefined && !backup.pitr && backup.schedules.length === 0;
 
+/** The spec has `pitr.enabled` without a recovery window. */
+export const savesOplogWithPbm = ({ desired }: Pick<PlannerInput, 'desired'>): boolean =>
+  desired.backup?.pitr === true && !isContinuous({ desired });
+
 export const managedUsersOf = ({ users }: State): readonly string[] =>
   users.flatMap(({ db, username, unproven }) => (unproven ? [] : `${db}.${username}`));
 

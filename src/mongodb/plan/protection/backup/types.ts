@@ -109,7 +109,16 @@ export interface FailedDeletion {
   readonly error: string;
 }
 
+/** How an S3 storage is reached. */
+export interface S3Access {
+  /** Absent: with the host's identity. The fingerprint changes with the keys, and is null while their Secret is missing. */
+  readonly keys?: { readonly secret: string; readonly fingerprint: string | null };
+  /** It has `client: minio`. */
+  readonly minio?: true;
+}
+
 export interface ObservedStorage {
+  readonly s3?: S3Access | undefined;
   /** URL or path of the database's own folder. */
   readonly location: string;
   /** Changes with the spec and the credentials. */
@@ -149,6 +158,8 @@ export interface ObservedBackups {
   /** Oldest first. */
   readonly backups: readonly BackupRequest[];
   readonly storages: ReadonlyMap<string, ObservedStorage>;
+  /** Of the storage that the active restore reads. */
+  readonly sourceAccess?: S3Access | undefined;
   /** The reports of the members of removed shards, until they are deleted. */
   readonly removedMembers?: readonly MemberArchives[];
   /** When the last Restore ended that replaced all data by a backup from another directory; 0 if none is known. */

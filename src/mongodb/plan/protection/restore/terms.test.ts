@@ -9,6 +9,7 @@ import type { StepOutcome } from '../../core/decisions.ts';
 import type { RunningOperation } from '../../core/operations/types.ts';
 import { withViews } from '../../core/planner.ts';
 import { applyOutcome } from '../../steps.ts';
+import { withBackup } from '../backup/state.ts';
 import { nextEpoch } from './memberData.ts';
 import { restartWarnings, trackTerms } from './terms.ts';
 
@@ -20,6 +21,8 @@ class Fixture extends BackupFixture {
   constructor() {
     super({}, (change) => desired({ ...change, tlsMode: 'disabled' }));
     this.now = NOW;
+    // No scheduled backup is due after this leap in time.
+    this.state = withBackup(this.state, { schedules: [] });
     this.features = ['dataDirectories', 'backups'];
     this.perform();
   }

@@ -1,5 +1,5 @@
 /** PBM's part of a member's goal, its jobs, and the effects of its steps. */
-import { BelayError } from '../../../../../base/error.ts';
+import { asBelayError, BelayError } from '../../../../../base/error.ts';
 import { profileName } from '../../../../../model/mongodb/pbm/support.ts';
 import type { BackupGoal, BackupJob } from '../../../../../protocol/backups.ts';
 import type { SnapshotSource } from '../../../../../protocol/snapshot.ts';
@@ -7,7 +7,7 @@ import { type StorageTarget, storageLocation } from '../../../../../protocol/sto
 import { inPhysicalRestore, recoveryLogin } from '../../../../plan/core/activity/restore.ts';
 import type { StepOf } from '../../../../plan/core/decisions.ts';
 import { discoveredBackups, ownBackup } from '../../../../plan/protection/backup/catalog/discovery.ts';
-import type { PbmStep } from '../../../../plan/protection/backup/pbm/types.ts';
+import type { KeyFile, PbmStep } from '../../../../plan/protection/backup/pbm/types.ts';
 import { backupState } from '../../../../plan/protection/backup/state.ts';
 import type { JobTask, MemberGoal } from '../../../../plan/protection/backup/types.ts';
 import { command } from '../../../core/commands.ts';
@@ -26,12 +26,26 @@ async function loginOf({ state, credentials, userSecrets }: Work): Promise<Backu
   return { user: recovery.user, db: 'admin', password };
 }
 
+/** Missing keys must not hold up the rest of the goal. The storage's check reports them. */
+async function keyFileOf(
+  { storages }: Work,
+  { namespace, storage }: KeyFile,
+): Promise<NonNullable<BackupGoal['keyFile']>> {
+  try {
+    const target = await storages.resolve(namespace, storage, '');
+    return target.type === 's3' && target.credentials ? { keys: target.credentials } : {};
+  } catch (failure) {
+    if (['StorageNotFound', 'SecretMissing'].includes(asBelayError(failure).code)) return {};
+    throw failure;
+  }
+}
+
 export async function pbmGoalFields(
   work: Work,
-  { pbm }: MemberGoal,
+  { run, pbm }: MemberGoal,
 ): Promise<Omit<BackupGoal, 'version' | 'run'>> {
   const { state, credentials } = work;
-  const { rotation, caPem, storagePaths } = backupState(state);
+  const { rotation, caPem, storagePaths, keyFile } = backupState(state);
   const nextLogin = rotation?.staged === true ? await credentials.stagedLogin(state.uid, 'backup') : null;
   return {
     login: await loginOf(work),
@@ -41,6 +55,7 @@ export async function pbmGoalFields(
     }),
     ...(nextLogin && { nextLogin }),
     ...(caPem !== '' && { storageCaPem: caPem }),
+    ...(run && pbm && keyFile && { keyFile: await keyFileOf(work, keyFile) }),
     ...(storagePaths && { storagePaths }),
     ...(!pbm && { withoutPbm: true }),
   };
@@ -59,10 +74,22 @@ export async function pbmJobOf(
     case 'configure': {
       const { config, resync, oplogOnly } = task;
       const storage = await resolve(config.storage);
-      return { kind: 'configure', storage, pitr: config.pitr, resync, ...(oplogOnly && { oplogOnly }) };
+      return {
+        kind: 'configure',
+        storage,
+        ...(config.keyFile && { keyFile: true }),
+        pitr: config.pitr,
+        resync,
+        ...(oplogOnly && { oplogOnly }),
+      };
     }
     case 'addProfile':
-      return { kind: 'addProfile', name: profileName(task.name), storage: await resolve(task.name) };
+      return {
+        kind: 'addProfile',
+        name: profileName(task.name),
+        storage: await resolve(task.name),
+        ...(task.keyFile && { keyFile: true }),
+      };
     case 'backup':
       return {
         kind: 'backup',

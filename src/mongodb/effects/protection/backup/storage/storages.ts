@@ -15,7 +15,11 @@ import type { SnapshotRepository } from '../../../../../protocol/snapshot.ts';
 import { type StorageTarget, storageLocation } from '../../../../../protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
 import { NOT_MOUNTED } from '../../../../plan/protection/backup/mounts.ts';
-import type { StorageIdentity, UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
+import type {
+  S3Access,
+  StorageIdentity,
+  UnreportedBackup,
+} from '../../../../plan/protection/backup/types.ts';
 import type { UserSecrets } from '../../../changes/users/userObjects.ts';
 import { namedSecret } from '../../../core/names.ts';
 import { isDeclaredLost } from '../../../repair/lostHosts.ts';
@@ -236,6 +240,22 @@ export class Storages {
   async revision(storage: StorageObject): Promise<string> {
     const keys = await Promise.all(keySecretsOf(storage).map((secret) => this.#secrets.fingerprint(secret)));
     return [storage.metadata.uid, storage.metadata.generation, ...keys].join('/');
+  }
+
+  /** Undefined for the other types of storage. */
+  async s3Access(storage: StorageObject): Promise<S3Access | undefined> {
+    const { spec } = storage;
+    if (spec.type !== 'S3') return undefined;
+    const prints = await Promise.all(
+      keySecretsOf(storage).map((secret) => this.#secrets.fingerprint(secret)),
+    );
+    const secret = spec.credentialsSecretRef?.name;
+    return {
+      ...(secret !== undefined && {
+        keys: { secret, fingerprint: prints.includes(null) ? null : prints.join('/') },
+      }),
+      ...(spec.client === 'minio' && { minio: true }),
+    };
   }
 
   /** Changes with the password of the snapshots; null without one. */

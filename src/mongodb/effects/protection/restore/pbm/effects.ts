@@ -1,4 +1,5 @@
 /** The effects of the stages that only PBM's restores run. */
+import { splitNamespace } from '../../../../../collections/namespace.ts';
 import { SYSTEM_USERNAMES } from '../../../../../model/kinds/user.ts';
 import type { BackupJob } from '../../../../../protocol/backups.ts';
 import { oldestVersion } from '../../../../plan/changes/users/users.ts';
@@ -7,7 +8,9 @@ import { recoverySecret } from '../../../../plan/core/activity/restore.ts';
 import { viewsOfSet } from '../../../../plan/core/cluster.ts';
 import { primaryOf } from '../../../../plan/core/interpret.ts';
 import { groupsOf, memberHost } from '../../../../plan/core/topology.ts';
-import { foundingConfig } from '../../../../plan/protection/restore/pbm/stages.ts';
+import { isInKeyFile } from '../../../../plan/protection/backup/pbm/keys.ts';
+import { isFullLogical } from '../../../../plan/protection/restore/method.ts';
+import { foundingConfig, unblockedReadsWarning } from '../../../../plan/protection/restore/pbm/stages.ts';
 import type { PbmStage } from '../../../../plan/protection/restore/pbm/types.ts';
 import { replacedPasswords } from '../../../../plan/protection/restore/replacedPasswords.ts';
 import { filesNameOf, replicaSetMapping } from '../../../../plan/protection/restore/source.ts';
@@ -19,15 +22,7 @@ import { command, commandAs } from '../../../core/commands.ts';
 import { systemUser } from '../../../core/systemUsers.ts';
 import { type EffectTable, member, type StepEffect, type Work } from '../../../core/work.ts';
 import { restoreConfig } from '../settingsEffects.ts';
-import {
-  inputOf,
-  reopen,
-  resetSystemUsers,
-  setUsers,
-  setWriteBlock,
-  sourceStorageOf,
-  stage,
-} from '../stage.ts';
+import { inputOf, reopen, resetSystemUsers, setUsers, sourceStorageOf, stage } from '../stage.ts';
 import { backupOf, reportDamage, verifyBackup } from './verify.ts';
 
 const job = (
@@ -45,11 +40,22 @@ const dropData = stage((work, via, { namespaces }) =>
   commandAs(work, via, 'backup', { kind: 'dropData', namespaces }),
 );
 
+const ownUsers = ({ state }: Work, restore: ActiveRestore): readonly string[] => [
+  ...SYSTEM_USERNAMES.map((user) => systemPrefix(state) + user),
+  recoveryUserOf(restore),
+];
+
+/** A restore of collections also blocks the reads of their databases. */
+const blockWrites = stage(async (work, via, restore) => {
+  const databases = restore.namespaces.map((name) => splitNamespace(name)[0]);
+  const blocksReads = databases.length > 0 && unblockedReadsWarning(inputOf(work)) === null;
+  const reads = blocksReads && { reads: { databases, except: ownUsers(work, restore) } };
+  const effect = await commandAs(work, via, 'backup', { kind: 'setWriteBlock', blocked: true, ...reads });
+  return (blocksReads && (await invalidateRouterCaches(work, via))) || effect;
+});
+
 const suspendUsers = stage(async (work, via, restore) => {
-  const except = [
-    ...SYSTEM_USERNAMES.map((user) => systemPrefix(work.state) + user),
-    recoveryUserOf(restore),
-  ];
+  const except = ownUsers(work, restore);
   const effect = await commandAs(work, via, 'userAdmin', { kind: 'suspendUsers', except });
   if (!restore.routersStopped) await invalidateRouterCaches(work, via);
   return effect;
@@ -84,12 +90,13 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
   attachStorage: job(async (work, restore) => ({
     kind: 'configure',
     storage: await sourceStorageOf(work, backupOf(restore)),
+    ...(isInKeyFile(work.state, work.reading.backup?.sourceAccess) && { keyFile: true }),
     pitr: { enabled: false },
     resync: true,
     only: { backup: filesNameOf(backupOf(restore)), ...(restore.time !== null && { time: restore.time }) },
   })),
   suspendUsers,
-  blockWrites: setWriteBlock(true),
+  blockWrites,
   dropData,
   dropShardData: dropData,
   restoreData: job(async (work, restore) => {
@@ -99,6 +106,11 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
     const limits = groupsOf(work.desired).flatMap(
       ({ role, component }) => (role !== 'router' && component.memoryBytes) || [],
     );
+    // The routers of a sharded cluster are stopped instead.
+    const withholdsLogins =
+      isFullLogical(restore) &&
+      work.desired.sharded === null &&
+      unblockedReadsWarning(inputOf(work)) === null;
     return {
       kind: 'restore',
       ...(limits.length > 0 && { memoryBytes: Math.min(...limits) }),
@@ -107,6 +119,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
       ...(namespaces.length === 0 ? {} : { namespaces }),
       ...(Object.keys(remap).length === 0 ? {} : { remap }),
       ...(restore.skipChecks && restore.failure === undefined && { skipChecks: true }),
+      ...(withholdsLogins && { admittedUsers: ownUsers(work, restore) }),
       ...(source.physical
         ? { physical: await sourceStorageOf(work, source) }
         : replacedPasswords(inputOf(work), restore)),

@@ -1,4 +1,4 @@
-/** A recovery window: snapshots, and the oplog archive that continues them. */
+/** Snapshots without PBM and, with a recovery window, the oplog archive that continues them. */
 import { HOUR, type Millis } from '../../../../../base/units.ts';
 import { archiveFields } from '../../../../../protocol/archive.ts';
 import { hasBackupMember, hasTakenOver, isBackupsOnly } from '../../../core/activity/adoption.ts';
@@ -18,7 +18,7 @@ import { isComparing } from '../catalog/outdatedData.ts';
 import { destinationFor } from '../destinations.ts';
 import type { BackupMethod } from '../method.ts';
 import { prefersSnapshots, SNAPSHOT_PATIENCE } from '../snapshots/snapshots.ts';
-import { backupState, isContinuous } from '../state.ts';
+import { backupState, isContinuous, savesOplogWithPbm } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import { archiveObstacle, archiveTargets, isArchiving, mainLocation, reportedArchive } from './archive.ts';
 import { archivedRangeEnd, archiveRange } from './archiveRange.ts';
@@ -37,7 +37,7 @@ function nextBaseType(input: PlannerInput, storage: string): 'snapshot' | null {
 
 /** The archive must begin before the snapshot that it is to continue. If it does not, a snapshot alone is better than none. */
 function archiveWait(input: PlannerInput, backup: BackupRequest): ProblemDraft | null {
-  if (waitedFor(input, backup) > SNAPSHOT_PATIENCE) return null;
+  if (!isContinuous(input) || waitedFor(input, backup) > SNAPSHOT_PATIENCE) return null;
   const destination = destinationFor(input, storageNameOf(input, backup));
   if (reportedArchive(input, mainLocation(destination)) === undefined) return archiveObstacle(destination);
   // A snapshot of outdated data would become the newest backup of its directory.
@@ -45,7 +45,10 @@ function archiveWait(input: PlannerInput, backup: BackupRequest): ProblemDraft |
 }
 
 export const ARCHIVE: BackupMethod = {
-  mayRun: (input) => isContinuous(input) && (hasTakenOver(input.state) || hasBackupMember(input.state)),
+  mayRun: (input) =>
+    input.desired.backup !== undefined &&
+    !savesOplogWithPbm(input) &&
+    (hasTakenOver(input.state) || hasBackupMember(input.state)),
   goal(input, view) {
     const sole = isBackupsOnly(input.state) && ({ soleUploader: true } as const);
     return archiveFields(archiveTargets(input, view).map((target) => ({ ...target, ...sole })));

@@ -18,7 +18,7 @@ import {
   destinationsOf,
   withBaseRecords,
 } from '../destinations.ts';
-import { oplogMethod } from '../methods.ts';
+import { oplogMethod, snapshotMethod } from '../methods.ts';
 import { databaseObstacle } from '../queue.ts';
 import { backedUpSets, backupState, isContinuous, withBackup } from '../state.ts';
 import type { BackupRequest, BackupStep, BaseRecords, BaseState, ScheduleState } from '../types.ts';
@@ -176,9 +176,9 @@ function dueBaseType(input: PlannerInput, storage: string): BackupRequest['spec'
   if (backupState(input.state).base === null || !(needsBase(input) || isRenewalDue(input))) return null;
   // The backup would be inconsistent, and would use up an attempt.
   if (isResharding(input)) return null;
-  const method = oplogMethod(input);
+  const method = snapshotMethod(input, storage);
   const obstacle = databaseObstacle(input, method) ?? method.storageObstacle(input, storage);
-  return obstacle === null ? method.nextBaseType(input, storage) : null;
+  return obstacle === null ? oplogMethod(input).nextBaseType(input, storage) : null;
 }
 
 /** A new base backup follows the end of a range or a damaged snapshot, less often each time that it recurs. */

@@ -2,21 +2,31 @@
 
 import { backupKinds, pbmRefusal, pbmWarnings } from '../../../../../model/mongodb/pbm/support.ts';
 import type { PbmInventory } from '../../../../../protocol/pbm/contract.ts';
+import { ownsPbm } from '../../../core/activity/adoption.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { ProblemDraft } from '../../../core/problems.ts';
-import type { Desired } from '../../../core/types.ts';
+import type { Desired, State } from '../../../core/types.ts';
 import { backupLeader, starting } from '../agents.ts';
 import { storageOf } from '../catalog/backups.ts';
 import { mountObstacle } from '../mounts.ts';
-import { backedUpSets, backupState, isContinuous, policyOf } from '../state.ts';
+import { backedUpSets, backupState, policyOf, savesOplogWithPbm } from '../state.ts';
 import type { MemberGoal } from '../types.ts';
 import { mayUsePbm } from './existingPbm.ts';
 
 /** The members' goals include PBM. */
 export const usesPbm = (input: PlannerInput): boolean =>
-  backupState(input.state).withoutPbm === undefined && (!isContinuous(input) || mayUsePbm(input));
+  backupState(input.state).withoutPbm === undefined && mayUsePbm(input);
+
+/** The spec has PBM save the oplog or take scheduled backups, with or without a recovery window. */
+export const specAsksForPbm = (input: PlannerInput): boolean =>
+  savesOplogWithPbm(input) ||
+  input.desired.backup?.schedules.some(({ type }) => type !== 'snapshot') === true;
+
+/** A member has been told to run PBM. */
+export const hasRunPbm = (state: State): boolean =>
+  ownsPbm(state) && Object.values(backupState(state).goals).some((goal) => !goal.withoutPbm);
 
 /** The contents of PBM's collections; null while they cannot be read. */
 export const inventoryOf = (input: PlannerInput): PbmInventory | null =>
@@ -102,10 +112,11 @@ export const pbmVersionWarnings = ({ desired, all }: Input): readonly string[] =
 ];
 
 /** Why the backups of `spec.backup` could not be restored. */
-export function pbmPolicyRefusal({ desired: { backup, version }, all }: Input): string | null {
+export function pbmPolicyRefusal({ desired, all }: Input): string | null {
+  const { backup, version } = desired;
   if (backup === undefined) return null;
   const kinds = [
-    ...(backup.continuous ? [] : backupKinds(false, backup.pitr)),
+    ...(savesOplogWithPbm({ desired }) ? backupKinds(false, true) : []),
     ...backup.schedules.flatMap(({ type }) => (type === 'snapshot' ? [] : type)),
   ];
   return pbmRefusal(runningPbm(all), version, kinds);

@@ -22,9 +22,17 @@ import {
   storageOf,
 } from '../catalog/backups.ts';
 import { canSnapshotToMain, schedulesSnapshots } from '../snapshots/snapshots.ts';
-import { backupState, isContinuous, policyOf } from '../state.ts';
+import { backupState, isContinuous, policyOf, savesOplogWithPbm } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import { inventoryOf, usesPbm } from './agents.ts';
+import {
+  hostWithoutKeyFile,
+  needsNoKeys,
+  pbmStorage,
+  profileRevision,
+  queuedStorages,
+  wantedStorage,
+} from './keys.ts';
 import type { PbmConfig, PbmTask } from './types.ts';
 
 /** The least time between two repairs of an unchanged config. */
@@ -48,24 +56,34 @@ function savesOplogOnly(input: PlannerInput): boolean {
   return (requested || schedulesSnapshots(input)) && canSnapshotToMain(input);
 }
 
+/** A profile with keys stays only for its backup. Belay deletes the files of a backup that PBM does not list. */
+function isUnwantedProfile(input: PlannerInput, name: string): boolean {
+  if (name === pbmStorage(input)) return true;
+  if (hostWithoutKeyFile(input) !== undefined || queuedStorages(input).includes(name)) return false;
+  const mayHaveOldKeys = storageOf(input, name)?.s3 !== undefined && profileTask(input, name) !== null;
+  return mayHaveOldKeys || !needsNoKeys(input, name);
+}
+
 /** The job that corrects PBM's main config; null if it is right. */
 export function configTask(input: PlannerInput): PbmTask | null {
   const policy = policyOf(input);
-  const storage = storageOf(input, policy?.storage);
+  const name = pbmStorage(input) ?? '';
+  const storage = storageOf(input, name);
   const inventory = inventoryOf(input);
   if (policy === undefined || storage === undefined || inventory === null || !usesPbm(input)) return null;
   if (storage.snapshotsOnly) return null;
   const { applied } = backupState(input.state);
   // PBM saves the oplog until the archive has its first snapshot.
   const kept = isContinuous(input) && !hasBase(input) && applied?.config.pitr.enabled ? applied.config : null;
-  if (kept !== null && kept.storage !== policy.storage) return null;
-  const profile = inventory.profiles.find((name) => storageOfProfile(name) === policy.storage);
+  if (kept !== null && kept.storage !== name) return null;
+  const profile = inventory.profiles.find((each) => isUnwantedProfile(input, storageOfProfile(each)));
   if (profile !== undefined) return { kind: 'removeProfile', name: profile };
   const oplogOnly = kept?.oplogOnly ?? savesOplogOnly(input);
   const shards = input.state.replicaSets.filter((set) => set.role === 'shardServer' && set.registered).length;
   const config: PbmConfig = {
-    storage: policy.storage,
+    storage: name,
     revision: storage.revision,
+    ...wantedStorage(input, name),
     pitr: kept?.pitr ?? {
       enabled: oplogOnly || (policy.pitr && !isContinuous(input) && hasBase(input)),
       oplogSpanMin: policy.oplogSpan / MINUTE,
@@ -74,10 +92,12 @@ export function configTask(input: PlannerInput): PbmTask | null {
     ...(oplogOnly && { oplogOnly }),
     ...(oplogOnly && shards > 0 && { shards }),
   };
-  const emptied = wasEmptied(input, policy.storage);
+  const emptied = wasEmptied(input, name);
   // PBM keeps a copy of the keys in each backup's record, which only a resync replaces.
   const resync =
-    applied?.config.revision !== config.revision || inventory.storage !== storage.location || emptied;
+    (applied && profileRevision(applied.config)) !== profileRevision(config) ||
+    inventory.storage !== storage.location ||
+    emptied;
   const { enabled, running, needsBase } = inventory.pitr;
   const drifted = resync || enabled !== config.pitr.enabled || (oplogOnly && needsBase && !running);
   if (!drifted && equalValues(applied?.config, config)) return null;
@@ -118,12 +138,12 @@ export function isRepeatedRepair({ state, now }: PlannerInput, task: PbmTask): b
 }
 
 export function profileTask(input: PlannerInput, name: string): PbmTask | null {
-  const revision = storageOf(input, name)?.revision;
-  if (revision === undefined || name === policyOf(input)?.storage || !usesPbm(input)) return null;
+  const wanted = wantedStorage(input, name);
+  if (wanted === undefined || name === pbmStorage(input) || !usesPbm(input)) return null;
   const current =
-    backupState(input.state).profiles[name] === revision &&
+    backupState(input.state).profiles[name] === profileRevision(wanted) &&
     inventoryOf(input)?.profiles.includes(profileName(name));
-  return current ? null : { kind: 'addProfile', name, revision };
+  return current ? null : { kind: 'addProfile', name, ...wanted };
 }
 
 /** Includes the inputs, so that a corrected storage does not wait out the backoff of the wrong one. */
@@ -141,9 +161,9 @@ export function failureOf({ state }: PlannerInput, task: PbmTask): string | unde
 /** Why PBM is not set up to use a storage. It needs a working main storage even to write to another. */
 export function configObstacle(input: PlannerInput, name: string): ProblemDraft | null {
   const obstacle =
-    (isContinuous(input) ? null : pbmStorageRefusal(input, name)) ??
+    (savesOplogWithPbm(input) ? pbmStorageRefusal(input, name) : null) ??
     storageObstacle(input, name) ??
-    storageObstacle(input, policyOf(input)?.storage ?? name);
+    storageObstacle(input, pbmStorage(input) ?? name);
   const task = configTask(input) ?? profileTask(input, name);
   if (obstacle !== null || task === null) return obstacle;
   const failure = failureOf(input, task);

@@ -17,7 +17,7 @@ function adopted(
   adoption: Partial<NonNullable<State['adoption']>>,
   policy: Partial<DesiredBackup> = {},
 ): BackupFixture {
-  const f = new BackupFixture(policy);
+  const f = new BackupFixture({ pitr: true, ...policy });
   const { backup: _, ...state } = f.state;
   f.state = { ...state, adoption: { ...NEW_ADOPTION, stage: 'Finished', ...adoption } } as State;
   f.features = ['claimPbm'];
@@ -30,6 +30,12 @@ test("without the owner's choice, neither a backup nor a restore touches an exis
   expect(f.steps()).toEqual([]);
   expect(backupCondition(f.scene())).toMatchObject({ status: 'False', reason: 'PbmConfigExists' });
   expect(restoreClaimObstacle(f.scene())).toContain(OWN_PBM.storage);
+});
+
+test('snapshots need no claim, and start no pbm-agent', () => {
+  const f = adopted(WITH_PBM, { pitr: false });
+  expect(f.steps()).toEqual(Array(3).fill(expect.objectContaining({ kind: 'pbmGoal', run: true })));
+  expect(goalSteps(f.scene()).some(({ pbm }) => pbm)).toBe(false);
 });
 
 test('pbm-agents start only after the claim, which waits for foreign ones', () => {

@@ -20,7 +20,14 @@ import {
 import { timeOf } from '../catalog/restorePoints.ts';
 import { oldestBase, safeguardsOf } from '../catalog/retention.ts';
 import { databaseObstacle } from '../queue.ts';
-import { backupState, isContinuous, policyOf, withBackup, withUsedStorage } from '../state.ts';
+import {
+  backupState,
+  isContinuous,
+  policyOf,
+  savesOplogWithPbm,
+  withBackup,
+  withUsedStorage,
+} from '../state.ts';
 import type { BackupRequest, FailedDeletion, JobTask, QueuedBackup } from '../types.ts';
 import { inventoryOf, usesPbm } from './agents.ts';
 import {
@@ -33,6 +40,7 @@ import {
   pbmTaskTarget,
   profileTask,
 } from './config.ts';
+import { keyFileWait, pbmStorage, profileRevision } from './keys.ts';
 import { PBM } from './method.ts';
 import type { PbmTask } from './types.ts';
 
@@ -65,7 +73,7 @@ function deletionTask(input: PlannerInput, { status }: BackupRequest): PbmTask |
 
 /** In order of precedence. Nothing is written or deleted until PBM points at the database's own folder. */
 export function pbmTasks(input: PlannerInput, queued: readonly QueuedBackup[]): readonly (JobTask | null)[] {
-  const mainStorage = policyOf(input)?.storage ?? '';
+  const mainStorage = pbmStorage(input) ?? '';
   if (databaseObstacle(input, PBM) ?? storageObstacle(input, mainStorage) ?? pbmStorageRefusal(input))
     return [];
   const config = configTask(input);
@@ -74,7 +82,9 @@ export function pbmTasks(input: PlannerInput, queued: readonly QueuedBackup[]): 
     const storage = storageNameOf(input, backup);
     return storageObstacle(input, storage) === null ? (profileTask(input, storage) ?? task) : null;
   };
-  const backups = queued.map(({ backup, task }) => afterProfile(backup, task));
+  const backups = queued.map(({ backup, task }) =>
+    keyFileWait(input, storageNameOf(input, backup)) === null ? afterProfile(backup, task) : null,
+  );
   const deletions = backupsOf(input)
     .filter(isDeletable)
     .map((backup) => {
@@ -93,10 +103,10 @@ function guardJob({ task }: StepOf<typeof JOB_STEP>, input: PlannerInput): Refus
   if (
     task.kind === 'backup' &&
     task.snapshot !== undefined &&
-    (isContinuous(input) || task.snapshot.source.continuous)
+    (!savesOplogWithPbm(input) || task.profile || task.snapshot.source.continuous)
   )
     return null;
-  const own = storageOf(input, policyOf(input)?.storage);
+  const own = storageOf(input, pbmStorage(input));
   if (own === undefined || inventoryOf(input)?.storage !== own.location)
     return refuse('Stale', 'the PBM config is not confirmed');
   if (task.kind === 'deletePitr') {
@@ -135,7 +145,9 @@ function endTask(
     case 'configure':
       return withBackup(state, { applied: { config: task.config, at: now } });
     case 'addProfile':
-      return withBackup(state, { profiles: { ...backupState(state).profiles, [task.name]: task.revision } });
+      return withBackup(state, {
+        profiles: { ...backupState(state).profiles, [task.name]: profileRevision(task) },
+      });
     case 'deletePitr':
       return withBackup(state, { oplogPrunedTo: task.olderThan });
     default:
@@ -149,7 +161,7 @@ function deletionWait(input: PlannerInput, backup: BackupRequest): string | null
     return null;
   if (backup.status.pbmName === undefined || input.desired.backup === undefined || input.state.suspended)
     return null;
-  const obstacle = databaseObstacle(input) ?? configObstacle(input, input.desired.backup.storage);
+  const obstacle = databaseObstacle(input) ?? configObstacle(input, pbmStorage(input) ?? '');
   const task = deletionTask(input, backup);
   if (obstacle !== null || task === null) return obstacle?.message ?? null;
   return (

@@ -16,6 +16,7 @@ import type { BackupRequest } from '../types.ts';
 import { followsPbmGoal, inventoryOf, pbmAgentObstacle, pbmMountObstacle, usesPbm } from './agents.ts';
 import { configObstacle, pbmStorageRefusal } from './config.ts';
 import { claimObstacle, mayUsePbm } from './existingPbm.ts';
+import { keyFileWait } from './keys.ts';
 import { listedPbmRangeEnd, pbmRangeEnd } from './ranges.ts';
 
 /** The first base backup and three replacements. */
@@ -56,7 +57,10 @@ export const PBM: BackupMethod = {
     claimObstacle(input) ?? primaryObstacle(input) ?? pbmAgentObstacle(input, hasGoal),
   storageObstacle: configObstacle,
   backupWait: (input, backup) =>
-    isSnapshot(backup) ? null : pbmMountObstacle(input, storageNameOf(input, backup)),
+    isSnapshot(backup)
+      ? null
+      : (pbmMountObstacle(input, storageNameOf(input, backup)) ??
+        keyFileWait(input, storageNameOf(input, backup))),
   backupRefusal: (input, backup) =>
     (backup.spec.type === 'physical' ? physicalBackupProblem(input.desired.version) : null) ??
     pbmStorageRefusal(input, storageNameOf(input, backup))?.message ??

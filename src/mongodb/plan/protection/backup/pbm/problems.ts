@@ -5,15 +5,18 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem, problemsOf } from '../../../core/problems.ts';
 import { awaitsBaseCheck, hasBase, storageObstacle } from '../catalog/backups.ts';
 import { encryptionWarnings } from '../catalog/problems.ts';
-import { backupState, isContinuous } from '../state.ts';
+import { backupState, isContinuous, savesOplogWithPbm } from '../state.ts';
 import { inventoryOf, pbmPolicyRefusal, pbmVersionWarnings } from './agents.ts';
 import { configObstacle, pbmStorageRefusal } from './config.ts';
 import { foreignAgents } from './existingPbm.ts';
+import { exposedKeyProblems } from './exposedKeys.ts';
+import { pbmStorage } from './keys.ts';
 import { SLICING_START } from './update.ts';
 
 /** PBM's configuration and oplog are only judged while the database `isRunning` its backups. */
 export const pbmProblems = (input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] => [
   ...[...refusals(input), isRunning ? activityProblem(input) : null].filter((each) => each !== null),
+  ...exposedKeyProblems(input),
   ...problemsOf('BackupsUnencrypted', encryptionWarnings(input)),
   ...problemsOf('PbmReleaseFlawed', pbmVersionWarnings(input)),
   ...problemsOf('PbmUnconfined', confinementWarnings(input)),
@@ -23,10 +26,8 @@ function refusals(input: PlannerInput): readonly (ProblemDraft | null)[] {
   if (input.desired.backup === undefined) return [];
   const { storage: main, schedules } = input.desired.backup;
   const storages = [
-    ...(isContinuous(input) ? [] : [main]),
-    ...schedules.flatMap(({ type, storage = main }) =>
-      type === 'snapshot' && isContinuous(input) ? [] : storage,
-    ),
+    ...(savesOplogWithPbm(input) ? [main] : []),
+    ...schedules.flatMap(({ type, storage = main }) => (type === 'snapshot' ? [] : storage)),
   ];
   const unsupported = pbmPolicyRefusal(input);
   return [
@@ -38,8 +39,10 @@ function refusals(input: PlannerInput): readonly (ProblemDraft | null)[] {
 
 /** PBM is configured for a working storage, and then starts or stops saving the oplog. */
 function activityProblem(input: PlannerInput): ProblemDraft | null {
-  const { storage, pitr: wantsOplog } = input.desired.backup ?? {};
-  if (storage === undefined || storageObstacle(input, storage) !== null) return null;
+  const { pitr: wantsOplog } = input.desired.backup ?? {};
+  const storage = pbmStorage(input);
+  if (wantsOplog === undefined || storage === undefined || storageObstacle(input, storage) !== null)
+    return null;
   const unconfigured = configObstacle(input, storage);
   if (unconfigured !== null) return unconfigured;
   const { applied, job, idleSince, withoutPbm } = backupState(input.state);
@@ -64,6 +67,7 @@ function confinementWarnings({ state, all }: PlannerInput): readonly string[] {
   const unconfined = all.filter(
     (view) =>
       view.facts?.backup?.unconfined !== undefined &&
+      view.facts.backup.agent !== 'stopped' &&
       view.member.stage === 'active' &&
       runsAssignedConfig(view),
   );

@@ -10,16 +10,17 @@ import { backupLeader } from '../agents.ts';
 import { needsBase } from '../catalog/backups.ts';
 import { areGoalsAcknowledged } from '../goals.ts';
 import type { PreviewDraft } from '../method.ts';
-import { backupState, withBackup, withUsedStorage } from '../state.ts';
+import { backupState, savesOplogWithPbm, withBackup, withUsedStorage } from '../state.ts';
 import type { BackupStep } from '../types.ts';
+import { usesPbm } from './agents.ts';
 import { CLAIM_TARGET, claimSteps, mayUsePbm, withPbmClaim } from './existingPbm.ts';
 import { BASE_ATTEMPTS } from './method.ts';
 import type { PbmStep } from './types.ts';
 import { unknownBackups } from './update.ts';
 
-/** PBM keeps the storage's keys in the database. */
+/** Removes PBM's config once PBM has stopped. After an aborted adoption, the config is the owner's again. */
 function releaseSteps(input: PlannerInput): readonly BackupStep[] {
-  if (backupState(input.state).withoutPbm !== 'hasKeys') return [];
+  if (backupState(input.state).withoutPbm !== 'hasKeys' || !mayUsePbm(input)) return [];
   const leader = backupLeader(input);
   return leader?.facts?.backup?.agent === 'stopped' && areGoalsAcknowledged(input)
     ? [{ kind: 'removeStorageKeys', via: leader.member.name }]
@@ -81,13 +82,13 @@ export function withPbmPreview(
   if (policy === undefined) return goals(before);
   const { storage, compression, oplogSpan, pitr, continuous } = policy;
   const claim = claimDrafts(before);
-  if (claim.length === 0 && !continuous && !mayUsePbm(before)) return [];
+  if (claim.length === 0 && savesOplogWithPbm(before) && !mayUsePbm(before)) return [];
   const input = claim.length === 0 ? before : { ...before, state: withPbmClaim(before.state, 'held') };
-  const { applied, base, withoutPbm } = backupState(input.state);
+  const { applied, base } = backupState(input.state);
   const job = (detail: string): PreviewDraft => ({ verb: JOB_STEP, targets: [storage], detail });
   const oplog = applied?.config.storage === storage ? applied.config.pitr : undefined;
   const drafts = [...claim, ...goals(input)];
-  if (!withoutPbm && (oplog?.compression !== compression || oplog.oplogSpanMin !== oplogSpan / MINUTE))
+  if (usesPbm(input) && (oplog?.compression !== compression || oplog.oplogSpanMin !== oplogSpan / MINUTE))
     drafts.push(job(`configure PBM for BackupStorage ${storage}`));
   if (needsBase(input) && !continuous && (base?.attempts ?? 0) >= BASE_ATTEMPTS) return drafts;
   drafts.push(...baseBackup(input));

@@ -2,6 +2,51 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { MINUTE } from '../../../../../base/units.ts';
 import { backupsOf, hasBase } from '../catalog/backups.ts';
+import { goalSteps } from '../goals.ts';
+
+const STOPPED = { agent: 'stopped', inventory: null } as const;
+const runsPbm = (f: BackupFixture): readonly boolean[] => goalSteps(f.scene()).map(({ pbm }) => pbm === true);
+
+function stopAgents(f: BackupFixture): void {
+  f.perform(goalSteps(f.scene()));
+  f.pbm = Object.fromEntries(f.state.members.map(({ name }) => [name, STOPPED]));
+}
+
+test('without a recovery window, a snapshot starts without PBM, and a logical backup starts PBM', () => {
+  const f = new BackupFixture({ schedules: [] });
+  f.storage = { encrypted: true };
+  stopAgents(f);
+  f.add('snapshot', 'Waiting', { type: 'snapshot' });
+  expect(f.steps()).toMatchObject([{ task: { kind: 'backup', type: 'snapshot' } }]);
+  f.add('dump', 'Waiting');
+  expect(runsPbm(f)).toEqual([true, true, true]);
+});
+
+test.each([
+  ['has no schedule for it', false],
+  ['has no backup section', true],
+])('PBM stops and loses its config if the spec %s', (_, isRemoved) => {
+  const f = new BackupFixture();
+  const { backup, ...rest } = f.desired;
+  f.desired = isRemoved ? rest : { ...rest, backup: { ...backup!, schedules: [] } };
+  expect(runsPbm(f)).toEqual([false, false, false]);
+  stopAgents(f);
+  expect(f.perform()).toMatchObject([{ kind: 'removeStorageKeys' }]);
+  expect(f.steps()).toEqual([]);
+});
+
+test('PBM stays until the oplog that it has saved has expired', () => {
+  const f = new BackupFixture();
+  f.add('base', 'Succeeded');
+  f.backups = f.backups.map((backup) => ({
+    ...backup,
+    status: { ...backup.status, restorableUntil: '2027-01-01T00:00:00Z' },
+  }));
+  f.desired = { ...f.desired, backup: { ...f.desired.backup!, schedules: [] } };
+  expect(runsPbm(f)).toEqual([]);
+  f.backups = [];
+  expect(runsPbm(f)).toEqual([false, false, false]);
+});
 
 test('a backup that was given up on succeeds when PBM lists it as finished', () => {
   const f = new BackupFixture();

@@ -1,7 +1,6 @@
 /** Updates PBM's part of `state.backup` from an observation. */
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
-import { ownsPbm } from '../../../core/activity/adoption.ts';
 import { isTakingSnapshot } from '../../../core/activity/backup.ts';
 import { restoreStopsBackups } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
@@ -10,6 +9,7 @@ import { backupLeader } from '../agents.ts';
 import {
   backupsOf,
   baseBackups,
+  hasArchive,
   hasBase,
   isSnapshot,
   succeededStatus,
@@ -17,9 +17,12 @@ import {
   wasChecked,
   withResult,
 } from '../catalog/backups.ts';
-import { backupState, isContinuous, policyOf, withBackup } from '../state.ts';
-import { inventoryOf, inventoryOn } from './agents.ts';
+import { backupState, isContinuous, policyOf, savesOplogWithPbm, withBackup } from '../state.ts';
+import { hasRunPbm, inventoryOf, inventoryOn, specAsksForPbm } from './agents.ts';
 import { bypassesPbm, pbmStorageRefusal } from './config.ts';
+import { recordExposedKeys } from './exposedKeys.ts';
+import { oplogPruning } from './jobs.ts';
+import { updateKeyFile } from './keys.ts';
 
 /** PBM keeps showing an old slicing error, so one counts only when slicing has had this long to start. */
 export const SLICING_START: Millis = 3 * MINUTE;
@@ -96,15 +99,19 @@ function releaseConfig(input: PlannerInput): State {
   return released ? withBackup(state, { applied: null, profiles: {} }) : state;
 }
 
-/** A restore, a schedule or a queued Backup needs PBM. */
+/** A restore, the spec or a queued Backup asks for PBM by name. */
 function requestsPbm(input: PlannerInput): boolean {
   const { source } = input.state.restore?.active ?? {};
-  if (source != null && source.snapshot === undefined) return true;
+  if ((source != null && source.snapshot === undefined) || savesOplogWithPbm(input)) return true;
   if (pbmStorageRefusal(input) !== null) return false;
-  return (
-    input.desired.backup?.schedules.some(({ type }) => type !== 'snapshot') === true ||
-    !unfinishedBackups(input).every(isSnapshot)
-  );
+  return specAsksForPbm(input) || !unfinishedBackups(input).every(isSnapshot);
+}
+
+/** Without a recovery window, only PBM deletes the oplog that it has saved, when the backups that it continues have expired. */
+function hasOplogToExpire(input: PlannerInput): boolean {
+  if (input.desired.backup === undefined || isContinuous(input)) return false;
+  const continued = backupsOf(input).some((backup) => !hasArchive(backup) && backup.status.restorableUntil);
+  return continued || inventoryOf(input) === null || oplogPruning(input) !== null;
 }
 
 /** PBM is running a job, or must keep saving the oplog until it can be told to stop and the archive has a base snapshot. */
@@ -115,19 +122,18 @@ function isStillWorking(input: PlannerInput): boolean {
   const mayHaveAgent =
     backupLeader(input) === null || input.all.some(({ facts }) => facts?.backup?.agent === 'running');
   const canBeConfigured = mayHaveAgent && pbmStorageRefusal(input) === null;
-  return savesOplog && (canBeConfigured || !hasBase(input));
+  if (canBeConfigured) return savesOplog || hasOplogToExpire(input);
+  return savesOplog && isContinuous(input) && !hasBase(input);
 }
 
-/** Records whether the database does without PBM, which only one with a recovery window can. */
+/** Records whether the database does without PBM. */
 function updatePbmUse(input: PlannerInput): State {
-  const { state, desired } = input;
+  const { state } = input;
   const { withoutPbm, ...backup } = backupState(state);
-  if (withoutPbm === undefined && !isContinuous(input)) return state;
-  const isNeeded = requestsPbm(input) || (desired.backup !== undefined && !isContinuous(input));
+  const isNeeded = requestsPbm(input);
   if (withoutPbm !== undefined) return isNeeded ? { ...state, backup } : state;
   if (isNeeded) return state;
-  const hasNeverRun = !ownsPbm(state) || Object.values(backup.goals).every((goal) => goal.withoutPbm);
-  if (hasNeverRun) return withBackup(state, { withoutPbm: 'clean' });
+  if (!hasRunPbm(state)) return withBackup(state, { withoutPbm: 'clean' });
   return isStillWorking(input)
     ? state
     : withBackup(state, { withoutPbm: 'hasKeys', applied: null, profiles: {} });
@@ -140,4 +146,6 @@ export const PBM_UPDATES = [
   releaseConfig,
   followOplogGap,
   updatePbmUse,
+  updateKeyFile,
+  recordExposedKeys,
 ];

@@ -87,7 +87,7 @@ test.each([
   ['a new goal', { kind: 'pbmGoal' }],
   ['a new config of PBM', { kind: 'pbmJob', task: { kind: 'configure' } }],
 ])('a snapshot that its agent lacks returns to the queue if it needs %s', (need, step) => {
-  const f = started();
+  const f = started(new BackupFixture(SCHEDULED));
   if (need === 'a new goal') f.pbm = { [f.state.backup!.job!.via]: { goalVersion: 0 } };
   else f.inventory = { ...f.inventory, storage: '/elsewhere' };
   f.now += MINUTE / 6;

@@ -10,7 +10,7 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { isRouter } from '../../../core/topology.ts';
 import type { Desired, State } from '../../../core/types.ts';
 import { storageOf } from '../../backup/catalog/backups.ts';
-import { runningPbm } from '../../backup/pbm/agents.ts';
+import { runningPbm, specAsksForPbm } from '../../backup/pbm/agents.ts';
 import { physicalReplayProblem } from '../../backup/pbm/ranges.ts';
 import { NO_POLICY, whyNoBackup } from '../kept.ts';
 import type { RestoreMethod } from '../method.ts';
@@ -99,7 +99,8 @@ function chooseStrategy(
   const maySetAside = switches && previousData !== 'Backup';
   const cramped = all.filter((view) => freeSpace(view) < spaceNeeded(input, view, source));
   if (maySetAside && cramped.length === 0) return { switches, keeps: 'directories' };
-  const noBackup = whyNoStorage(input, request, source) ?? whyNoBackup(input, switches);
+  const noBackup =
+    whyNoStorage(input, request, source) ?? whyNoBackup(input, switches) ?? whyNoDump(input, request, source);
   if (noBackup === null)
     return {
       switches,
@@ -143,6 +144,15 @@ function whyNoStorage(input: PlannerInput, request: RestoreRequest, source: Rest
     request.sourceStorage?.readOnly ||
     storageOf(input, source.storage)?.problem?.reason === 'StorageAccessDenied';
   return readOnly ? `${NO_POLICY}, because BackupStorage ${source.storage} refuses writes` : null;
+}
+
+/** The safety backup is logical, so it would put the current data on a storage without that storage's encryption. */
+function whyNoDump(input: PlannerInput, request: RestoreRequest, source: RestoreSource): string | null {
+  if (request.previousData === 'Backup' || request.undo !== undefined || specAsksForPbm(input)) return null;
+  const name = input.desired.backup?.storage;
+  return (storageOf(input, name) ?? request.sourceStorage)?.encrypted
+    ? `a safety backup on BackupStorage ${name ?? source.storage} would not be encrypted; to accept that, set previousData to Backup (--previous-data backup)`
+    : null;
 }
 
 export const PBM_RESTORE: RestoreMethod = {

@@ -1,6 +1,7 @@
 /** What the stages of PBM's restores do. */
 import { MINUTE, SECOND } from '../../../../../base/units.ts';
 import type { ReplSetConfig } from '../../../../../protocol/facts.ts';
+import { missingFeature } from '../../../../../protocol/features.ts';
 import { awaitsClone, inPhysicalRestore } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { configRowOf, initiated, type MemberView, stateOf } from '../../../core/interpret.ts';
@@ -55,6 +56,12 @@ const keepSettings = (input: PlannerInput, restore: ActiveRestore): State =>
   restore.touched || awaitsClone(input.state)
     ? input.state
     : withActive(input.state, keptSettings(input, restore));
+
+/** Null if every agent can keep applications from reading incomplete data, and can admit them again. */
+export function unblockedReadsWarning({ all }: PlannerInput): string | null {
+  const outdated = missingFeature(all, 'blockReads');
+  return outdated && `applications could read incomplete data during the restore, because ${outdated}`;
+}
 
 export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
   verifyBackup: {
@@ -129,7 +136,14 @@ export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
   blockWrites: {
     description: 'block user writes',
     tasks: onEndpoint,
-    impact: () => 'writes to all collections are rejected until the restore ends',
+    impact: ({ namespaces }) =>
+      `writes to all collections are rejected until the restore ends${namespaces.length > 0 ? ', and the users who can read a restored database lose all access' : ''}`,
+    enter: (input, { warnings = [] }) => {
+      const warning = unblockedReadsWarning(input);
+      return warning === null
+        ? input.state
+        : withActive(input.state, { warnings: [...new Set([...warnings, warning])] });
+    },
   },
   // PBM leaves collections that were created after the backup.
   dropData: {
@@ -152,7 +166,7 @@ export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
     impact: ({ source }) =>
       source?.physical
         ? 'all members go down'
-        : 'the data is incomplete; clients with the restore or root role are not blocked and must not write',
+        : 'the data is incomplete; databaseAdmin is not blocked and must not write',
     enter: keepSettings,
   },
   resetUsers: {

@@ -1,0 +1,120 @@
+/**
+ * Keeps the S3 keys out of PBM's config, which is in the database, in its oplog and in every backup. The members give PBM the keys
+ * in a file instead. That file serves all storages alike, so PBM works on storages with different keys one after the other.
+ */
+import { lacks } from '../../../../../protocol/features.ts';
+import { restoreStopsBackups } from '../../../core/activity/restore.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import type { ProblemDraft } from '../../../core/problems.ts';
+import type { State } from '../../../core/types.ts';
+import {
+  isSnapshot,
+  storageNameOf,
+  storageObstacle,
+  storageOf,
+  unfinishedBackups,
+} from '../catalog/backups.ts';
+import { backupState, policyOf, savesOplogWithPbm, withBackup } from '../state.ts';
+import type { S3Access } from '../types.ts';
+
+/** The host of a member whose agent has no key file, and removes a profile in a way that ends the restorable range. */
+export const hostWithoutKeyFile = ({ all }: PlannerInput): string | undefined =>
+  all.find(({ member, facts }) => member.role !== 'router' && lacks(facts, 'pbmKeyFile'))?.member.host ??
+  undefined;
+
+const accessOf = (input: PlannerInput, name: string | undefined): S3Access | undefined =>
+  storageOf(input, name)?.s3;
+
+/** PBM's client for MinIO takes keys only from the config. */
+const readsKeyFile = (access: S3Access | undefined): access is S3Access =>
+  access !== undefined && !access.minio;
+
+export const isInKeyFile = (state: State, access: S3Access | undefined): boolean =>
+  readsKeyFile(access) &&
+  access.keys !== undefined &&
+  access.keys.fingerprint === backupState(state).keyFile?.fingerprint;
+
+/** PBM reaches the storage as the members are now, without keys in its config. */
+export function needsNoKeys(input: PlannerInput, name: string): boolean {
+  const storage = storageOf(input, name);
+  if (storage?.s3 === undefined) return storage !== undefined;
+  return storage.s3.keys
+    ? isInKeyFile(input.state, storage.s3)
+    : backupState(input.state).keyFile === undefined;
+}
+
+/** The storages of PBM's unfinished backups, beginning with the one that runs or is next. */
+export function queuedStorages(input: PlannerInput): readonly string[] {
+  const task = backupState(input.state).job?.task;
+  const queued = unfinishedBackups(input)
+    .filter((backup) => !isSnapshot(backup))
+    .map((backup) => storageNameOf(input, backup))
+    .filter((name) => storageObstacle(input, name) === null);
+  return task?.kind === 'backup' && task.snapshot === undefined ? [task.storage, ...queued] : queued;
+}
+
+/**
+ * PBM's main storage. It takes no backup while it cannot reach that storage, so a backup that needs other keys makes its own
+ * storage the main one. That is impossible while PBM saves the oplog.
+ */
+export function pbmStorage(input: PlannerInput): string | undefined {
+  const main = policyOf(input)?.storage;
+  if (savesOplogWithPbm(input) || backupState(input.state).applied?.config.pitr.enabled) return main;
+  const [next] = queuedStorages(input);
+  const [own, other] = [accessOf(input, main), accessOf(input, next)];
+  const needsOtherKeys =
+    readsKeyFile(own) && readsKeyFile(other) && own.keys?.fingerprint !== other.keys?.fingerprint;
+  return needsOtherKeys && hostWithoutKeyFile(input) === undefined ? next : main;
+}
+
+/** Why a backup to this storage must wait for its keys to be in the file. */
+export function keyFileWait(input: PlannerInput, name: string): ProblemDraft | null {
+  const [next = name] = queuedStorages(input);
+  return name === next || needsNoKeys(input, name)
+    ? null
+    : { code: 'PbmConfiguring', message: `PBM first takes a backup to ${next}` };
+}
+
+/** The file stays while no storage needs it, because PBM's config may still name the storage that did. */
+export function updateKeyFile(input: PlannerInput): State {
+  const { state, desired, observed } = input;
+  const { keyFile, withoutPbm } = backupState(state);
+  const none = keyFile === undefined ? state : withBackup(state, { keyFile: undefined });
+  if (withoutPbm !== undefined || hostWithoutKeyFile(input) !== undefined) return none;
+  const source = restoreStopsBackups(state) ? state.restore?.active?.source : undefined;
+  const restored =
+    source && source.snapshot === undefined
+      ? { ...source, access: observed.backup?.sourceAccess }
+      : undefined;
+  // The storage of a running restore must keep its keys, also if its BackupStorage is deleted.
+  if (restored && !readsKeyFile(restored.access)) return state;
+  const own = [pbmStorage(input), queuedStorages(input)[0]].flatMap((storage) =>
+    storage === undefined ? [] : { namespace: desired.namespace, storage, access: accessOf(input, storage) },
+  );
+  const readers = (restored ? [restored] : own).filter(({ access }) => readsKeyFile(access));
+  if (readers.some(({ access }) => access?.keys === undefined)) return none;
+  const [first] = readers;
+  if (first?.access?.keys === undefined) return state;
+  const { namespace, storage } = first;
+  return withBackup(state, { keyFile: { namespace, storage, fingerprint: first.access.keys.fingerprint } });
+}
+
+/** Changes with all that PBM's config has of a profile. */
+export const profileRevision = ({
+  revision,
+  keyFile,
+}: {
+  readonly revision: string;
+  readonly keyFile?: true;
+}): string => (keyFile ? `${revision}/keyFile` : revision);
+
+/** The storage as PBM is to be configured for it; undefined if it does not exist. */
+export function wantedStorage(
+  input: PlannerInput,
+  name: string | undefined,
+): { readonly revision: string; readonly keyFile?: true } | undefined {
+  const storage = storageOf(input, name);
+  return (
+    storage && { revision: storage.revision, ...(isInKeyFile(input.state, storage.s3) && { keyFile: true }) }
+  );
+}
