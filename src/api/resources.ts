@@ -39,7 +39,7 @@ const keepBackups = flagParameter('true: leave the backup files on the storage')
 const KEEP = {
   keepVolumes: flagParameter('Remove only the runtimes'),
   keepBackups,
-  deleteBackups: flagParameter('true: delete the backups, even if the database has a recovery window'),
+  deleteBackups: flagParameter('true: also delete the backups and the saved oplog, which stay by default'),
 };
 
 const DELETES: Readonly<Record<string, string>> = {

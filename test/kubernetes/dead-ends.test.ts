@@ -1,11 +1,13 @@
 // @module-tag health
 // @module-tag restore
 /** States that `kubectl get mdb` must not hide, and the remedies that end them. */
+
 import { describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Site } from '../support/kubernetes/deletions.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { advised, paste } from '../support/kubernetes/recovery.ts';
+import { REPLACE_PASSWORD } from '../support/snapshots.ts';
 
 const oneOnEachNode = (name: string): object => ({
   podAntiAffinity: {
@@ -32,7 +34,8 @@ describe.skipIf(ownCluster() === undefined)('databases under GitOps mistakes', (
     expect
       .poll(() => team.kubectl('get', `mdb/${name}`, ...options), { timeout: 240_000, interval: 1_000 })
       .toMatch(row);
-  const setPassword = (password: string) => team.patch('secret/snapshots', { stringData: { password } });
+  const setPassword = (password: string) =>
+    team.patch('secret/snapshots', { metadata: { annotations: REPLACE_PASSWORD }, stringData: { password } });
   const untilFirstRemedy = (what: string, text: RegExp) =>
     until(what, async () => text.test((await ledger.status()).remedies?.[0]?.description ?? ''));
 

@@ -1,6 +1,7 @@
 // @module-tag archive
 // @module-tag restore
 /** One directory creates a database, and brings it back after its namespace was deleted. The application keeps running. */
+
 import type { MongoClient } from 'mongodb';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { MongoDBStatus } from '../../src/model/index.ts';
@@ -11,6 +12,7 @@ import { OWN_DATA, Site } from '../support/kubernetes/deletions.ts';
 import { type Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { snapshotStorage } from '../support/kubernetes/recovery.ts';
+import { REPLACE_PASSWORD } from '../support/snapshots.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
 
 const WINDOW = { backup: { storage: 'main', recoveryWindow: '14d' } };
@@ -93,7 +95,7 @@ describe.skipIf(ownCluster() === undefined)('a directory that is applied again',
     timeout: SLOW,
   }, async () => {
     await site.recreateNamespace();
-    await team.apply(secretOf('snapshots', { password: 'a mistyped password' }));
+    await team.apply(secretOf('snapshots', { password: 'a mistyped password' }, REPLACE_PASSWORD));
     await applyDirectory();
     const blockOf = async () =>
       (await statusOf(team)).problems?.find(({ code }) => code === 'DataSourceUnavailable');

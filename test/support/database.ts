@@ -246,10 +246,12 @@ export class Database {
     }
   }
 
-  /** Deletes the database and its user, and waits until both are gone. */
+  /** Deletes the database and its user, and waits until both are gone. Only the backups of a recovery window stay. */
   async delete(): Promise<void> {
     const { api } = this.stack.server;
-    const query = JSON.stringify(this.document()).includes('recoveryWindow') ? '?keepBackups=true' : '';
+    const query = JSON.stringify(this.document()).includes('recoveryWindow')
+      ? '?keepBackups=true'
+      : '?deleteBackups=true';
     await api.request('DELETE', objectPath('mongodb', 'default', this.name) + query);
     await api.request('DELETE', objectPath('mongodbusers', 'default', `${this.name}-app`));
     await this.stack.untilGone(this.name);

@@ -1,19 +1,12 @@
 /** The rules for deleting a database that the server, the CLI and the operator share. */
 import { refused } from '../../base/error.ts';
-import type { Backup } from './backup.ts';
 import { isBackupsOnlySpec } from './backupsOnly.ts';
 import type { MongoDBSpec } from './mongodb.ts';
 import type { MongoDBStatus } from './mongodbStatus.ts';
 import { problemInfo } from './problemTable.ts';
 
-/** On the Backups that outlive a database with a recovery window: its labels and spec, as JSON. */
+/** On the Backups that outlive a database: its labels and spec, as JSON. */
 export const DELETED_SOURCE_ANNOTATION = 'belay.dev/deleted-source';
-
-/** `backups` are the database's own. */
-export const keepsBackupsByDefault = (
-  { backup }: MongoDBSpec,
-  backups: readonly { readonly status?: Partial<Backup['status']> | null }[],
-): boolean => backup?.recoveryWindow !== undefined || backups.some(({ status }) => status?.continuous);
 
 export const BACKUPS_ONLY_DELETION =
   "Belay removes its hidden member with that copy of the data, and its user. The replica set's other members and their data stay as they are.";

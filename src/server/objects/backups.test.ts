@@ -118,7 +118,7 @@ test('A11.6 a backup that a clone needs is deleted neither alone nor with its da
     name: 'clone',
     spec: { ...spec, dataSource: { backup: 'b', namespace: 'default' } },
   });
-  for (const path of [`${BASE}/backups/b`, ORDERS])
+  for (const path of [`${BASE}/backups/b`, `${ORDERS}?deleteBackups=true`])
     expect((await api.call('DELETE', path)).text).toMatch(
       /"a MongoDB in another namespace \(uid [^)]+\) needs backup b/,
     );
@@ -126,16 +126,25 @@ test('A11.6 a backup that a clone needs is deleted neither alone nor with its da
 });
 
 test.each([
-  { backup: POLICY, query: '', kept: false },
-  { backup: POLICY, continuous: true, query: '', kept: true },
+  { backup: undefined, query: '', kept: true },
+  { backup: undefined, query: '?deleteBackups=true', kept: false },
   { backup: { ...POLICY, recoveryWindow: '1d', enabled: false }, query: '', kept: true },
   { backup: { ...POLICY, recoveryWindow: '1d' }, query: '?keepBackups=true', kept: true },
   { backup: { ...POLICY, recoveryWindow: '1d' }, query: '?deleteBackups=true', kept: false },
-])('the backups after a deletion: %j', async ({ backup, continuous, query, kept }) => {
+])('the backups after a deletion: %j', async ({ backup, query, kept }) => {
   await database('orders', { backup });
-  await storeBackup({ continuous });
+  await storeBackup();
   const { status, text } = await api.call('DELETE', ORDERS + query);
   expect([status, text.includes('belay.dev/keep-backups')]).toEqual([202, kept]);
+});
+
+test('a deletion that has begun to delete the backups continues when it is repeated', async () => {
+  await database('model');
+  const key = { kind: 'MongoDB', namespace: 'default', name: 'orders' };
+  const { spec } = (await api.store.get({ ...key, name: 'model' }))!;
+  await api.store.create({ ...key, spec, finalizers: ['example.com/test'] });
+  await api.store.update(key, { delete: true });
+  expect((await api.call('DELETE', ORDERS)).text).not.toContain('belay.dev/keep-backups');
 });
 
 test('no option deletes a protected database', async () => {

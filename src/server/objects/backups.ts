@@ -16,7 +16,7 @@ import type { Backup, BelayObject, SecretDocument, Warning } from '../../model/i
 import { usesFilesOf } from '../../model/kinds/backup.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { isBackupsOnlySpec, onlySnapshotsText } from '../../model/kinds/backupsOnly.ts';
-import { keepsBackupsByDefault, refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
+import { refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
 import { destinationStorages, storageReferences, windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { noPasswordText, notEncryptedText, orLogicalText } from '../../model/kinds/snapshotRules.ts';
 import { flawedPasswordText } from '../../model/kinds/storagePassword.ts';
@@ -200,25 +200,17 @@ export async function backupWarnings(
   return kind === 'Backup' ? [...warnings, ...(await encryptionWarnings(store, namespace, spec))] : warnings;
 }
 
-/** A server may move and a Secret may be renamed, so these changes are allowed. Belay keeps no copy of the earlier values. */
+/** A server may move, so these changes are allowed. */
 async function storageEditWarnings(store: Store, key: ObjectKey, spec: unknown): Promise<readonly Warning[]> {
   const current = await store.get({ ...key, kind: 'BackupStorage' });
-  const conditions = {
-    endpointUrl: 'the new address leads to the same files',
-    host: 'the new address leads to the same files',
-    port: 'the new address leads to the same files',
-    encryption: 'the password stays the same',
-  };
-  const changed = Object.entries(conditions).filter(([field]) => {
-    const before = valueAt(current?.spec, [field]);
-    const wasSet = before !== undefined || field !== 'encryption';
-    return current !== null && wasSet && !equalValues(before, valueAt(spec, [field]));
-  });
+  const changed = ['endpointUrl', 'host', 'port'].filter(
+    (field) => current !== null && !equalValues(valueAt(current.spec, [field]), valueAt(spec, [field])),
+  );
   const [backup] = changed.length === 0 ? [] : await backupsOn(store, key);
   if (backup === undefined) return [];
-  return changed.map(([field, condition]) => ({
+  return changed.map((field) => ({
     path: `spec.${field}`,
-    message: `the backups on this storage, such as ${backup.metadata.name}, and their oplog can be restored only if ${condition}; otherwise create another BackupStorage and change spec.backup.storage`,
+    message: `the backups on this storage, such as ${backup.metadata.name}, and their oplog can be restored only if the new address leads to the same files; otherwise create another BackupStorage and change spec.backup.storage`,
   }));
 }
 
@@ -251,12 +243,8 @@ export async function backupDeletion(
       [AWAIT_ARCHIVE_ANNOTATION]: awaited,
       ...annotations
     } = metadata.annotations;
-    const own = (await listAll(store, 'Backup', { namespace: metadata.namespace })).filter((backup) =>
-      isBackupOf(backup, object),
-    );
     // A repeated request keeps the choice of the first.
-    const byDefault =
-      metadata.deletionTimestamp === null ? keepsBackupsByDefault(object.spec, own) : kept !== undefined;
+    const byDefault = metadata.deletionTimestamp === null || kept !== undefined;
     // Kubernetes stops the pods itself, so nothing could be archived afterwards.
     const canWait = windowOf(object.spec) !== undefined && object.spec.kubernetes === undefined;
     const awaits = !keep && (metadata.deletionTimestamp === null ? canWait : awaited !== undefined);
@@ -268,6 +256,9 @@ export async function backupDeletion(
           ...(awaits && { [AWAIT_ARCHIVE_ANNOTATION]: 'true' }),
         },
       };
+    const own = (await listAll(store, 'Backup', { namespace: metadata.namespace })).filter((backup) =>
+      isBackupOf(backup, object),
+    );
     await refuseNeeded(
       store,
       own,

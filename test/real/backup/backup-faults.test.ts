@@ -220,7 +220,9 @@ describe.concurrent('mistakes and killed processes:', () => {
       const { stack, backups, database, s3 } = site;
       await backups.start('interrupted');
       await applyKeys(stack, 'main', s3.accessKeyId, 'not-the-key');
-      await stack.server.api.request('DELETE', objectPath('mongodb', 'default', 'orders'));
+      await stack.server.api.request('DELETE', objectPath('mongodb', 'default', 'orders'), {
+        query: { deleteBackups: 'true' },
+      });
       expect(await database.blocked('BackupCleanup')).toContain('--keep-backups');
       await applyKeys(stack, 'main', s3.accessKeyId, s3.secretAccessKey);
       await stack.untilGone('orders');

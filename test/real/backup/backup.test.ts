@@ -131,7 +131,7 @@ test('A2.6 the storage keys are in no log, journal entry or status', async () =>
 
 test('DEL-09 A11.8 kept backups outlive the database, and the oplog goes with the last of them', async () => {
   const base = (await backups.untilSummary(() => true)).lastSuccessful?.name ?? '';
-  await remove('mongodb', 'orders', { keepBackups: 'true' });
+  await remove('mongodb', 'orders');
   await stack.untilGone('orders');
   expect(stack.pbmAgents()).toEqual([]);
   await backups.delete('first');

@@ -101,7 +101,7 @@ test('a new installation lists the bucket, imports it and clones to a point in t
     'shop.orders': range(50),
     'shop.marks': [1],
   });
-  await run('delete mongodb orders --yes');
+  await run('delete mongodb orders --delete-backups --yes');
   await stack.run('backup', 'delete', ...listed.trim().split('\n'));
   expect(await s3.keys()).toEqual(expect.arrayContaining([...files]));
 });

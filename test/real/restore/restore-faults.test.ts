@@ -48,7 +48,10 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-async function remove({ name }: Database, query = {}): Promise<void> {
+async function remove(
+  { name }: Database,
+  query: Record<string, string> = { deleteBackups: 'true' },
+): Promise<void> {
   await stack.server.api.request('DELETE', objectPath('mongodb', 'default', name), { query });
   await stack.untilGone(name);
 }

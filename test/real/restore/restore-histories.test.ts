@@ -55,7 +55,7 @@ test('the oplog of earlier data goes with its last backup, and all directories w
   await run('third');
   await stack.run('backup', 'delete', 'second', '--yes');
   await stack.until(() => files(prefix).length === 0, 'the deletion of the oplog');
-  await stack.run('delete', 'mongodb', 'orders', '--yes');
+  await stack.run('delete', 'mongodb', 'orders', '--delete-backups', '--yes');
   expect(files('default/orders-*')).toEqual([]);
   expect(files('default/other-*')).not.toEqual([]);
 });

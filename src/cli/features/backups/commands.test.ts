@@ -196,16 +196,15 @@ test('apply asks on a terminal before a change deletes backups, and warns a scri
   });
 });
 
-test.each([true, false])(
-  'deleting a database lists its backups and offers to keep them: %s',
-  async (keep) => {
-    const { err } = await run('delete mongodb orders --no-wait', answers(true, !keep));
-    expect(err).toMatch(/also deletes 1 backup .*\ngood +orders +Succeeded/s);
-    const metadata = (await stored('MongoDB', 'orders'))?.metadata;
-    expect(metadata?.deletionTimestamp).toEqual(expect.any(String));
-    expect(metadata?.annotations[KEEP_BACKUPS_ANNOTATION] === 'true').toBe(keep);
-  },
-);
+test.each([
+  ['--yes', /kept 1 backup of orders.*belay backup delete --of-deleted orders/s, 'true'],
+  ['--yes --delete-backups', /also deletes 1 backup .*\ngood +orders +Succeeded/s, undefined],
+])('a deletion with %s says what becomes of the backups', async (flags, text, kept) => {
+  expect((await run(`delete mongodb orders --no-wait ${flags}`)).err).toMatch(text);
+  const metadata = (await stored('MongoDB', 'orders'))?.metadata;
+  expect(metadata?.deletionTimestamp).toEqual(expect.any(String));
+  expect(metadata?.annotations[KEEP_BACKUPS_ANNOTATION]).toBe(kept);
+});
 
 test('commands report results and mistakes with their exit codes', async () => {
   for (const [line, code, text] of [

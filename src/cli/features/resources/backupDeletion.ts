@@ -4,7 +4,6 @@ import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatCount, formatMoment } from '../../../base/units.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
-import { keepsBackupsByDefault } from '../../../model/kinds/deletion.ts';
 import { timeLostWith } from '../../../mongodb/plan/preview/lostTime.ts';
 import { reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { hasKind, listAll } from '../../core/connection/client.ts';
@@ -64,19 +63,18 @@ export async function backupsOf(
 export const isBackupOf = ({ status }: ApiObject<'Backup'>, { metadata }: ApiObject): boolean =>
   status?.source?.uid === metadata.uid;
 
-/** Those whose deletion keeps the backups by default. */
+/** Those that have backups, or an oplog archive that their deletion completes. */
 export const recoverableAmong = (
   databases: readonly ApiObject<'MongoDB'>[],
   backups: readonly ApiObject<'Backup'>[],
 ): readonly ApiObject<'MongoDB'>[] =>
-  databases.filter((database) =>
-    keepsBackupsByDefault(
-      database.spec,
-      backups.filter((backup) => isBackupOf(backup, database)),
-    ),
+  databases.filter(
+    (database) =>
+      database.spec.backup?.recoveryWindow !== undefined ||
+      backups.some((backup) => isBackupOf(backup, database)),
   );
 
-/** Says how to bring a database with a recovery window back, and how to delete its backups. */
+/** Says how to bring a database back, and how to delete its backups. */
 export async function reportKeptBackups(context: Context, database: ApiObject<'MongoDB'>): Promise<void> {
   const { namespace, name } = database.metadata;
   const backups = await backupsOf(context, [database]);
@@ -90,11 +88,15 @@ export async function reportKeptBackups(context: Context, database: ApiObject<'M
   const [purpose, clone] = isBackupsOnlySpec(database.spec)
     ? ['to restore a copy', `${name}-copy`]
     : ['to bring it back', name];
+  const time =
+    best.ok && best.value.status.restorableUntil === undefined && !best.value.status.continuous
+      ? []
+      : ['--time', 'latest'];
   if (best.ok && database.spec.kubernetes === undefined)
     err(
-      `${purpose}: ${belay(namespace, 'restore', 'clone', name, clone, '--backup', best.value.name, '--time', 'latest')}`,
+      `${purpose}: ${belay(namespace, 'restore', 'clone', name, clone, '--backup', best.value.name, ...time)}`,
     );
-  const storage = best.ok ? best.value.status.storage : undefined;
+  const storage = best.ok && best.value.status.continuous ? best.value.status.storage : undefined;
   if (storage !== undefined && clone === name && database.spec.kubernetes === undefined)
     err(
       `to recover it with its users and CA, as an admin: ${belay(namespace, 'restore', 'recover', name, '--storage', storage)}`,
@@ -103,15 +105,11 @@ export async function reportKeptBackups(context: Context, database: ApiObject<'M
 }
 
 /** Prints the backups that are deleted with their databases. */
-export function listAffectedBackups(
-  context: Context,
-  backups: readonly ApiObject[],
-  requested: boolean,
-): void {
+export function listAffectedBackups(context: Context, backups: readonly ApiObject[]): void {
   if (backups.length === 0 || context.quiet) return;
   const { headings, rows } = rowsOf('Backup', backups.slice(-MAX_LISTED), false, false, context.now());
   context.terminal.err(
-    `Deleting the database also deletes ${formatCount(backups.length, 'backup')} and any saved oplog${requested ? '' : ', unless you pass --keep-backups'}:`,
+    `Deleting the database also deletes ${formatCount(backups.length, 'backup')} and any saved oplog:`,
   );
   context.terminal.err(table(headings, rows));
   if (backups.length > rows.length) context.terminal.err(`and ${backups.length - rows.length} more`);

@@ -81,9 +81,9 @@ export function deleteCommand(program: CliCommand): void {
   program
     .subcommand('delete [kind] [names...]', "delete objects, including a database's data")
     .addOption(fileOption())
-    .option('--keep-backups', 'leave the backups on their storage (the default with a recovery window)')
+    .option('--keep-backups', 'leave the backups on their storage, even if they lack the last writes')
     .addOption(
-      new Option('--delete-backups', 'delete the backups, even with a recovery window').conflicts([
+      new Option('--delete-backups', "also delete a database's backups, which stay by default").conflicts([
         'keepBackups',
         'keepVolumes',
       ]),

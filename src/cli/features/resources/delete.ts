@@ -65,17 +65,17 @@ export async function remove(
     hasKind(object, 'Backup') && recoverable.some((database) => isBackupOf(object, database));
   const goes = (object: ApiObject): boolean => !stays(object);
   if (!options.keepBackups) recoverable.forEach(refuseUnsavedWrites);
-  const agreed = await confirmAll(context, objects.filter(goes), backups.filter(goes), options);
+  await confirmAll(context, objects.filter(goes), options.deleteBackups ? backups : [], options);
   const kept = [
     ...objects.filter(stays),
-    ...keptObjects(objects, { ...agreed, keepBackups: agreed.keepBackups || recoverable.length > 0 }),
+    ...keptObjects(objects, { ...options, keepBackups: options.keepBackups || recoverable.length > 0 }),
   ];
   for (const { kind, metadata } of kept) context.terminal.err(`keeping ${kind} ${metadata.name}`);
   const unneeded = targets.filter((_, index) => !kept.some((object) => object === objects[index]));
   for (const batch of batchesOf(unneeded)) {
     const requested: { readonly target: Target; readonly remaining: ApiObject | undefined }[] = [];
     for (const target of batch)
-      requested.push({ target, remaining: await requestDeletion(context, target, agreed) });
+      requested.push({ target, remaining: await requestDeletion(context, target, options) });
     for (const { target, remaining } of requested) await awaitDeletion(context, target, remaining, options);
   }
   if (!context.quiet) for (const database of recoverable) await reportKeptBackups(context, database);
@@ -136,35 +136,23 @@ async function fromFiles(context: Context, files: readonly string[]): Promise<re
   return targets;
 }
 
-/** Returns the options with the user's choice about the backups. */
+/** `backups` are those that are deleted with their databases. */
 async function confirmAll(
   context: Context,
   objects: readonly ApiObject[],
   backups: readonly ApiObject<'Backup'>[],
   options: DeleteOptions,
-): Promise<DeleteOptions> {
-  const { keepVolumes, keepBackups, deleteBackups = false, yes = false } = options;
+): Promise<void> {
+  const { keepVolumes, keepBackups, yes = false } = options;
   if (keepBackups && !objects.some(({ kind }) => hasBackups(kind)))
     throw usage('--keep-backups applies only to databases and backups');
-  if (keepVolumes) return options;
+  if (keepVolumes) return;
   if (!keepBackups) await confirmBackupDeletion(context, objects, yes);
-  const affected = keepBackups ? [] : backups;
-  listAffectedBackups(context, affected, deleteBackups);
+  listAffectedBackups(context, backups);
   const databases = objects.filter((object) => object.kind === 'MongoDB' && !isWatched(object));
   for (const { metadata } of databases.filter(({ spec }) => isBackupsOnlySpec(spec)))
     inform(context, `Deleting ${metadata.name} ends its backups. ${BACKUPS_ONLY_DELETION}`);
-  if (yes || databases.length === 0) return options;
-  await confirmDataLoss(context, databases, affected.length > 0 && !deleteBackups);
-  const owners = databases.filter((database) => affected.some((backup) => isBackupOf(backup, database)));
-  if (
-    owners.length === 0 ||
-    (await context.io.ask?.(
-      `Delete the backups of ${namesOf(owners)} too? If you keep them, you can clone the database later.`,
-    ))
-  )
-    return options;
-  context.terminal.err('keeping the backups');
-  return { ...options, keepBackups: true, deleteBackups: false };
+  if (!yes && databases.length > 0) await confirmDataLoss(context, databases, backups);
 }
 
 const hasBackups = (kind: string): boolean => kind === 'MongoDB' || kind === 'Backup';
@@ -175,7 +163,7 @@ const namesOf = (objects: readonly ApiObject[]): string =>
 async function confirmDataLoss(
   context: Context,
   databases: readonly ApiObject[],
-  losesBackups: boolean,
+  backups: readonly ApiObject[],
 ): Promise<void> {
   const names = namesOf(databases);
   const { ask } = context.io;
@@ -184,12 +172,12 @@ async function confirmDataLoss(
     if (keepsData) throw usage(`deleting MongoDB ${names} ends its backups`, 'add --yes');
     throw usage(
       `deleting MongoDB ${names} destroys its data`,
-      `add --yes${losesBackups ? ' (with --keep-backups to keep the backups)' : ''}, or --keep-volumes to keep data and credentials`,
+      'add --yes, or --keep-volumes to keep data and credentials',
     );
   }
   const question = keepsData
-    ? `Stop backing up ${names}?`
-    : `Delete MongoDB ${names} with all data? This cannot be undone.`;
+    ? `Stop backing up ${names}${backups.length > 0 ? ', and delete the backups' : ''}?`
+    : `Delete MongoDB ${names} with all data${backups.length > 0 ? ' and backups' : ''}? This cannot be undone.`;
   if (await ask(question)) return;
   context.terminal.err('nothing was deleted');
   throw new Exit(EXIT.failed);

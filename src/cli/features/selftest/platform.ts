@@ -81,8 +81,7 @@ export async function requestDeletion(client: ApiClient, plural: string, object:
     if (deletionTimestamp === undefined)
       await client.call('DELETE namespaces/{ns}/{plural}/{name}', {
         params: { ns: namespace, plural, name },
-        query:
-          hasKind(object, 'MongoDB') && object.spec.backup?.recoveryWindow ? { deleteBackups: true } : {},
+        query: hasKind(object, 'MongoDB') ? { deleteBackups: true } : {},
       });
   } catch (error) {
     if (hasCode(error, 'Refused')) return `${plural}/${name} (${error.message})`;

@@ -33,7 +33,7 @@ export function expandResource(resource: Loose): Expansion {
   for (const key of ['apiVersion', 'kind', 'metadata', 'status']) root.at(key).take();
   root
     .at('metadata.finalizers')
-    .ignore('belay delete removes volumes and backups unless you pass --keep-volumes or --keep-backups');
+    .ignore('belay delete removes volumes unless you pass --keep-volumes, and keeps backups');
   const convert = resource['kind'] === 'MongoDBCommunity' ? convertCommunity : convertPercona;
   const drafts = convert(name, root.at('spec'));
   const seen = new Set<string>();

@@ -1,6 +1,6 @@
 import { BelayError, ignoring } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
-import { DELETED_SOURCE_ANNOTATION, keepsBackupsByDefault } from '../../../../model/kinds/deletion.ts';
+import { DELETED_SOURCE_ANNOTATION } from '../../../../model/kinds/deletion.ts';
 import type { Preservation } from '../../../../protocol/integrity.ts';
 import { mayHoldOnlyCopy } from '../../../plan/core/damage.ts';
 import type { RemovalStep } from '../../../plan/lifecycle/removal/types.ts';
@@ -82,7 +82,7 @@ async function recordSource({ backupIndex, store, object }: Work): Promise<void>
   const backups = backupIndex
     .backupsNaming(object.metadata)
     .filter(({ status }) => status?.source?.uid === uid);
-  if (object.spec.kubernetes !== undefined || !keepsBackupsByDefault(object.spec, backups)) return;
+  if (object.spec.kubernetes !== undefined) return;
   const record = JSON.stringify({ labels, spec: object.spec });
   for (const key of backups.map(keyOf)) {
     const { metadata } = (await store.get(key)) ?? {};
