@@ -109,6 +109,7 @@ test('so does a sharded cluster, on every router', async () => {
     mongodsPerShardCount: 1,
     configServerCount: 1,
     mongosCount: 2,
+    maintenance: { interruption: 'Allowed' },
     backup: { storage: 'disk', schedules: [] },
   });
   await cluster.command({ shardCollection: 'shop.orders', key: { _id: 'hashed' } });
