@@ -91,7 +91,7 @@ isolated('members listen on their declared addresses', import.meta.filename, () 
     const late = new Database(stack, 'late', spec);
     await late.apply({});
     await patiently(() => listening('db1')).toEqual(['10.9.0.1', '127.0.0.1']);
-    await patiently(() => exposedOf(late)).toMatchObject({ message: expect.stringContaining('--bind-ip') });
+    await patiently(async () => JSON.stringify(await late.status())).toContain('as --bind-ip');
     runOn('db1', ['ip', 'address', 'add', '192.0.2.77/24', 'dev', 'eth0']);
     await late.ready();
     expect(listening('db1')).toEqual(['127.0.0.1', '192.0.2.77']);

@@ -24,8 +24,8 @@ test.each<[string, MemberNetwork, readonly string[]]>([
   ['a name with both families', network(['2001:db8::5', PRIVATE], [PRIVATE, '2001:db8::5']), [PRIVATE]],
   ['NAT', network(['198.51.100.9'], [PRIVATE, PUBLIC, 'docker0 172.17.0.1']), [PRIVATE]],
   ['a name that resolves to 127.0.1.1', network(['127.0.1.1'], [PRIVATE, PUBLIC]), [PRIVATE, '127.0.1.1']],
-  ['that name on a host with one address', network(['127.0.1.1'], [PUBLIC, 'docker0 172.17.0.1']), [PUBLIC, '127.0.1.1']],
-  ['several public addresses, none declared', network(null, [PUBLIC, '203.0.113.6']), []],
+  ['that name on a host without a private address', network(['127.0.1.1'], [PUBLIC, 'docker0 172.17.0.1']), ['127.0.1.1']],
+  ['a private interface that is down', network([PRIVATE], [PUBLIC]), []],
   ['a container in two networks', network(['172.18.0.2'], ['172.18.0.2', '172.19.0.2', PUBLIC], { inContainer: true }), ['172.18.0.2', '172.19.0.2']],
   ['--bind-ip', network([PRIVATE], [PRIVATE, PUBLIC], { bindIp: [PUBLIC] }), [PUBLIC]],
 ])('the addresses of a new member: %s', (_, host, expected) => {
@@ -52,7 +52,7 @@ test('only a member that no other host can reach has lost its address', () => {
   expect(lost(network(['198.51.100.9'], ['10.0.0.6']))).toBe(true);
   expect(lost(network(null, [PRIVATE, PUBLIC]), PUBLIC)).toBe(false);
   expect(lost(network(['198.51.100.9'], [PRIVATE, PUBLIC]), PUBLIC)).toBe(false);
-  expect(lost(network([PRIVATE], []))).toBe(false);
+  expect(lost(network([PRIVATE], ['10.1.0.5', PUBLIC]))).toBe(false);
   expect(lost(network([PUBLIC], [PRIVATE, PUBLIC], { bindIp: [PUBLIC] }))).toBe(false);
 });
 

@@ -45,13 +45,12 @@ const declaredOnHost = (network: MemberNetwork): readonly string[] =>
 
 /**
  * Where connections arrive if the declared address is on no interface, as behind NAT, or if the host's own name resolves to 127.0.1.1:
- * at a private address, or else at the only address. Empty if the host has several, and all are public.
+ * at a private address. Never a public one, which is all that is left while a private interface is down.
  */
 function likelyAddresses({ declared, interfaces }: MemberNetwork): readonly string[] {
-  const all = withoutLoopback(interfaces.filter(({ name }) => !LOCAL_BRIDGE.test(name)).map(({ ip }) => ip));
+  const all = interfaces.flatMap(({ name, ip }) => (isPrivate(ip) && !LOCAL_BRIDGE.test(name) ? ip : []));
   const [remote] = oneFamily(withoutLoopback(declared ?? []));
-  const ofFamily = remote === undefined ? oneFamily(all) : all.filter((ip) => isIpv6(ip) === isIpv6(remote));
-  return ofFamily.length === 1 ? ofFamily : ofFamily.filter(isPrivate);
+  return remote === undefined ? oneFamily(all) : all.filter((ip) => isIpv6(ip) === isIpv6(remote));
 }
 
 const isOnlyLocal = (address: string): boolean => isLoopback(address) || /(^|\.)localhost$/.test(address);
@@ -78,10 +77,14 @@ export function listenAddresses(
 ): readonly string[] {
   if (!wanted.includes('*')) return wanted;
   if (network.bindIp !== null) return network.bindIp;
+  if (!isConfined(wanted)) {
+    const needsIpv6 = [...declaredOnHost(network), ...oneFamily(hostIps(network))].some(isIpv6);
+    return needsIpv6 ? ['0.0.0.0', '::'] : ['0.0.0.0'];
+  }
   const own = ownAddresses(address, network, bound);
-  const usesIpv6 = withoutLoopback(own).some(isIpv6);
-  if (!isConfined(wanted)) return usesIpv6 ? ['0.0.0.0', '::'] : ['0.0.0.0'];
-  return usesIpv6 && network.interfaces.some(({ ip }) => ip === '::1') ? ['::1', ...own] : own;
+  return withoutLoopback(own).some(isIpv6) && network.interfaces.some(({ ip }) => ip === '::1')
+    ? ['::1', ...own]
+    : own;
 }
 
 /**
@@ -90,6 +93,8 @@ export function listenAddresses(
  */
 export function hasLostAddress(address: string, network: MemberNetwork, bound: readonly string[]): boolean {
   if (network.bindIp !== null || network.declared === null || bound.some(isWildcard)) return false;
+  // The socket of an interface that is down works again when it returns.
+  if (withoutLoopback(network.declared).some((ip) => bound.includes(ip))) return false;
   if (withoutLoopback(ownAddresses(address, network, bound)).length === 0) return false;
   const declared = declaredOnHost(network);
   return !bound.some((ip) => (declared.length > 0 ? declared : hostIps(network)).includes(ip));

@@ -1,12 +1,44 @@
-/** The problem of members that listen on more addresses than the user has declared. */
-import { patchSpec, type Remedy } from '../../../model/remedies/remedy.ts';
-import { listensWidely, undeclaredText } from '../changes/exposure/listening.ts';
+/** The problems of members that listen on more or on other addresses than the user has declared. */
+import { manual, patchSpec, type Remedy } from '../../../model/remedies/remedy.ts';
+import {
+  elsewhereText,
+  listensElsewhere,
+  listensWidely,
+  undeclaredText,
+} from '../changes/exposure/listening.ts';
 import { restartBlock } from '../changes/rollout/availability.ts';
+import { peerReportingDown } from '../core/interpret.ts';
+import { membersIn } from '../core/memberIndex.ts';
 import { needsConfig } from '../core/pendingChange.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem } from '../core/problems.ts';
 
-export function listeningProblems(input: PlannerInput): readonly ProblemDraft[] {
+export const listeningProblems = (input: PlannerInput): readonly ProblemDraft[] => [
+  ...wideProblems(input),
+  ...elsewhereProblems(input),
+];
+
+/** Behind NAT this is normal, so it counts only while the member has not joined, or a peer cannot reach it. */
+const elsewhereProblems = ({ all }: PlannerInput): readonly ProblemDraft[] =>
+  all
+    .filter(listensElsewhere)
+    .filter(
+      (view) =>
+        view.member.stage !== 'active' ||
+        peerReportingDown(view, membersIn(all, view.member.replicaSet)) !== null,
+    )
+    .map((view) => ({
+      ...problem(
+        'AddressNotOnHost',
+        elsewhereText(view),
+        manual(
+          'if connections arrive at another address, give it to the agent as --bind-ip, and restart the member if it has served',
+        ),
+      ),
+      subject: view.member.name,
+    }));
+
+function wideProblems(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state, all } = input;
   if (desired.listenOn === 'AllAddresses' || desired.deleting !== null) return [];
   const wide = all.filter((view) => listensWidely(view) && !view.facts?.listening?.allByFlag);

@@ -40,6 +40,7 @@ const CHECKS = {
   'backup-location': ['no database keeps its backups on this machine', each(oneMachine.backupLocation)],
   memory: ['memory is set and fits the hosts', each(memory)],
   tls: ['TLS is required', each(database.tls)],
+  addresses: ["members listen only on their hosts' declared addresses", each(database.addresses)],
   builds: [
     'no debug build and no known critical advisory',
     each(builds.advisories),

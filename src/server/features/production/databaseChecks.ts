@@ -163,6 +163,15 @@ export const tls: Check = (database) => {
   ];
 };
 
+export const addresses: Check = (database) =>
+  (database.status?.problems ?? [])
+    .filter(({ code }) => code === 'ListensOnAllAddresses')
+    .map(({ message, remedies: [first] = [] }) =>
+      first?.command === undefined
+        ? pending(database, message)
+        : { message, fix: first.description, command: first.command },
+    );
+
 export const storagePassword: Check = (database, installation) =>
   [...new Set([database.spec.backup?.storage, ...windowStorages(database.spec)])]
     .filter((name) => installation.passwordFlaws.has(storageOf(database, installation, name)))

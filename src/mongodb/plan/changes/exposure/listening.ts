@@ -18,10 +18,10 @@ export const withUnknownAddresses = ({ all, desired }: PlannerInput): readonly M
     ? []
     : all.filter(({ member, facts }) => member.address !== 'localhost' && lacks(facts, 'hostAddress'));
 
-/** Names the first member whose declared address is on none of its host's interfaces; empty if there is none. */
-export function substituteText({ all }: PlannerInput): string {
-  const { member, facts } = all.find((view) => view.facts?.listening?.instead !== undefined) ?? {};
-  if (member === undefined) return '';
+/** The member's declared address is on none of its host's interfaces. */
+export const listensElsewhere = ({ facts }: MemberView): boolean => facts?.listening?.instead !== undefined;
+
+export function elsewhereText({ member, facts }: MemberView): string {
   const addresses = facts?.listening?.instead?.join(', ') || 'loopback only';
-  return `${member.address} is on no interface of host ${member.host}, so ${member.name} listens on ${addresses}; if connections arrive elsewhere, give the agent --bind-ip`;
+  return `${member.address} is on no interface of host ${member.host}, so ${member.name} listens on ${addresses}`;
 }

@@ -17,7 +17,13 @@ import {
   wantedHorizons,
   wantsPublicHorizon,
 } from '../../lifecycle/membership/horizons.ts';
-import { listensWidely, substituteText, undeclaredText, withUnknownAddresses } from './listening.ts';
+import {
+  elsewhereText,
+  listensElsewhere,
+  listensWidely,
+  undeclaredText,
+  withUnknownAddresses,
+} from './listening.ts';
 import { isPublic } from './policy.ts';
 import { deferral, exposureFacts, isRouteCurrent, mayBeOpen, routeBlocks } from './routes.ts';
 
@@ -127,8 +133,8 @@ function withoutRoutes(input: Input): Report {
   const [unknown] = withUnknownAddresses(input);
   if (unknown !== undefined)
     return exposed('Unknown', 'AllAddresses', upgradeAdvice(unknown.member.host, 'hostAddress') + more);
-  const message = ['reachable at the host addresses', substituteText(input)].filter(Boolean).join('; ');
-  return exposed('False', 'Private', message + more);
+  const notes = input.all.filter(listensElsewhere).slice(0, 1).map(elsewhereText);
+  return exposed('False', 'Private', ['reachable at the host addresses', ...notes].join('; ') + more);
 }
 
 function withRoutes(input: Input): Report {
