@@ -15,7 +15,7 @@ import { Database } from '../test/support/database.ts';
 import { pbmBuild, pbmEnvironment } from '../test/support/pbm.ts';
 import { PBM_SCHEDULES } from '../test/support/pbmSchedules.ts';
 import { restore } from '../test/support/restores.ts';
-import { startS3 } from '../test/support/s3.ts';
+import { startS3, type TestS3 } from '../test/support/s3.ts';
 import { kill, lineOf, Stack } from '../test/support/stack.ts';
 import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, rssBytes, say, until } from './lib.ts';
@@ -65,13 +65,13 @@ export async function run(): Promise<readonly BenchResult[]> {
       () => admin.close(),
       () => app.close(),
     );
-    return await compare(database, { admin, data: app.db('bulk').collection('data') });
+    return await compare(database, { admin, data: app.db('bulk').collection('data') }, s3);
   } finally {
     for (const close of cleanup.reverse()) await close();
   }
 }
 
-async function compare(database: Database, server: Server): Promise<readonly BenchResult[]> {
+async function compare(database: Database, server: Server, s3: TestS3): Promise<readonly BenchResult[]> {
   const backups = new Backups(database);
   await fill(server, SMALL_MEGABYTES);
   await backups.condition('Configured');
@@ -85,7 +85,7 @@ async function compare(database: Database, server: Server): Promise<readonly Ben
     .map(({ step, at }) => `${step}@${at - started}`)
     .join(' ');
   const largeUndo = await measureUndo(database, server, 'large');
-  const bare = await withPbm(database, server);
+  const bare = await withPbm(database, server, s3);
   const detail = { megabytes: MEGABYTES, load: load() };
   return [
     compared('backup: request to Succeeded', large.backup, 'ms', bare.backup, {
@@ -183,15 +183,20 @@ async function withBelay(
   return { ...times, peak };
 }
 
-/** PBM keeps the storage that Belay configured. */
-async function withPbm(database: Database, server: Server): Promise<Times> {
+/** PBM keeps the storage that Belay configured, which has no keys. */
+async function withPbm(database: Database, server: Server, s3: TestS3): Promise<Times> {
   const { stack } = database;
   const { connectionString, caPem } = await database.login('backup');
   const uri = new URL(connectionString);
   const caFile = path.join(stack.dir, 'ca.pem');
   writeFileSync(caFile, caPem);
   uri.searchParams.set('tlsCAFile', caFile);
-  const env = { ...(await pbmEnvironment()), PBM_MONGODB_URI: String(uri) };
+  const env = {
+    ...(await pbmEnvironment()),
+    PBM_MONGODB_URI: String(uri),
+    AWS_ACCESS_KEY_ID: s3.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: s3.secretAccessKey,
+  };
   const { directory } = await pbmBuild();
   const pbm = async (...args: readonly string[]): Promise<string> =>
     (await promisify(execFile)(path.join(directory, 'pbm'), args, { env })).stdout;
