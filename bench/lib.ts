@@ -215,11 +215,11 @@ export async function metricsOf(server: {
   return {
     converged: one('belay_engine_converged'),
     connected: one('belay_hosts_connected'),
-    storeWrites: one('belay_store_writes'),
-    passWrites: one('belay_engine_pass_writes'),
-    renewals: one('belay_lease_renewals'),
+    storeWrites: one('belay_store_writes_total'),
+    passWrites: one('belay_engine_pass_writes_total'),
+    renewals: one('belay_lease_renewals_total'),
     historyWrites: one('belay_store_history_writes_total'),
-    passes: one('belay_engine_passes'),
+    passes: one('belay_engine_passes_total'),
   };
 }
 

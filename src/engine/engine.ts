@@ -62,7 +62,6 @@ export class Engine {
       work: (key) => this.#work(key),
       onReconcile: (_, duration) => {
         this.metrics.passes++;
-        this.metrics.passMillis += duration;
         this.metrics.observer?.reconcile(duration);
       },
       onFailure: (key, failure, nextTryAt) => this.#failed(key, failure, nextTryAt),

@@ -4,7 +4,6 @@ import type { Millis } from '../base/units.ts';
 export interface EngineMetrics {
   passes: number;
   passFailures: number;
-  passMillis: number;
   /** Store writes made by reconciles. */
   passWrites: number;
   /** Objects whose last reconcile converged. */
@@ -15,8 +14,8 @@ export interface EngineMetrics {
   readonly refusals: Map<string, number>;
   /** Waits and blocks by reason. */
   readonly waits: Map<string, number>;
-  /** Count and total duration by step kind. */
-  readonly steps: Map<string, { count: number; millis: Millis }>;
+  /** Steps by kind. */
+  readonly steps: Map<string, number>;
   /** Receives each duration, for histograms. */
   observer?: { reconcile(millis: Millis): void; step(kind: string, millis: Millis): void };
 }
@@ -24,7 +23,6 @@ export interface EngineMetrics {
 export const newMetrics = (): EngineMetrics => ({
   passes: 0,
   passFailures: 0,
-  passMillis: 0,
   passWrites: 0,
   converged: 0,
   effects: { done: 0, failed: 0, unknown: 0 },
@@ -38,9 +36,6 @@ export function count(counters: Map<string, number>, name: string): void {
 }
 
 export function countStep(metrics: EngineMetrics, kind: string, millis: Millis): void {
-  const step = metrics.steps.get(kind) ?? { count: 0, millis: 0 };
-  step.count++;
-  step.millis += millis;
-  metrics.steps.set(kind, step);
+  count(metrics.steps, kind);
   metrics.observer?.step(kind, millis);
 }

@@ -23,7 +23,7 @@ import {
 import { snapshotMetadata } from './snapshot.ts';
 import { storage } from './storage.ts';
 
-/** The directory has snapshots, which an older agent would overlook. With the password, `list` also checks their data. */
+/** The directory has snapshots. With the password, `list` also checks their data. */
 const snapshots = object({ password: secretText.exactOptional() }).exactOptional();
 const withoutSnapshots = { snapshots: unchecked<never>() };
 
@@ -162,7 +162,7 @@ const failed = {
   /** For `extendLocks`: all files are locked until then, but some only in governance mode. */
   lockedUntil: number.exactOptional(),
   message: text,
-  /** Why a `verify` refuses the backup. Absent for agents before 0.5.0. */
+  /** Why a `verify` refuses the backup. */
   cause: restoreCauseSchema.exactOptional(),
 };
 export type StorageResult = ObjectOf<typeof succeeded> | ObjectOf<typeof failed>;

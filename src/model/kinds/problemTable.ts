@@ -341,7 +341,7 @@ const WARNINGS = {
     WriteConcernTooStrict: 'The default write concern stalls writes while a member is down, or always.',
     FsyncLocked: 'A member is under an fsyncLock that Belay did not take.',
     MixedCollationVersions: "The members' builds have different ICU versions.",
-    CollationsUnchecked: 'Agents are too old to check the collations before a change of the version.',
+    AgentTooOld: ["A member's agent is refused, because it is older than the previous release.", { category: 'Availability', event: true }],
     DebugBuild: 'Members run a debug build.',
     WatchedSpecDiffers: 'A watched replica set differs from its spec.',
   }),

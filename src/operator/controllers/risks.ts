@@ -85,7 +85,7 @@ async function report(scope: Scope): Promise<readonly Risk[]> {
   return risks;
 }
 
-/** An earlier control plane reports no risks, and takes none. */
+/** The control plane reports no risks, and takes none, until the project has a database. */
 async function notify(
   scope: Scope,
   project: Project,

@@ -153,7 +153,7 @@ export const pbmFactsFields = {
 };
 export type PbmFacts = ObjectOf<typeof pbmFactsFields>;
 
-/** Sets `storageEmptied` and `needsBase` from PBM's errors, which have no codes. It runs on receipt, to cover older agents too. */
+/** Sets `storageEmptied` and `needsBase` from PBM's errors, which have no codes. It runs on receipt. */
 export function classifyErrors(inventory: PbmInventory): PbmInventory {
   const nodes = inventory.nodes.map((node) =>
     node.error?.includes('not initialized') ? { ...node, storageEmptied: true } : node,

@@ -7,8 +7,6 @@ export interface MemberOptions {
   readonly stepDown?: boolean;
   /** Members are dynamic nodes of the tenant `/NAMESPACE/NAME` instead of storage nodes. */
   readonly tenants?: boolean;
-  /** As in Belay 0.1.0, a member's host is its Host's name, and every managed database is listed. */
-  readonly legacyNames?: boolean;
   /** `spec.failureDomains` of every Host, by name. */
   readonly failureDomains?: () => ReadonlyMap<string, Readonly<Record<string, string>>>;
 }
@@ -22,7 +20,7 @@ export function presenter(options: MemberOptions): (node: NodeSpec) => NodeSpec 
     const dataCenter = domains['dataCenter'] ?? domains['dc'] ?? domains['zone'];
     return {
       ...node,
-      host: options.legacyNames === true ? node.host : (node.address ?? node.host),
+      host: node.address ?? node.host,
       location: { ...domains, ...(dataCenter === undefined ? {} : { dataCenter }) },
       ...(options.tenants === true ? { tenant: `/${node.cluster}` } : {}),
     };
@@ -33,7 +31,7 @@ export function presenter(options: MemberOptions): (node: NodeSpec) => NodeSpec 
 export function memberTask(
   task: TaskSpec,
   members: readonly NodeSpec[],
-  { stepDown = false, legacyNames = false }: MemberOptions,
+  { stepDown = false }: MemberOptions,
 ): TaskSpec {
   const primaries = members.filter(({ role }) => role === 'PRIMARY');
   const keys = new Set(primaries.map(({ key }) => key));
@@ -42,9 +40,7 @@ export function memberTask(
     group.some(({ scope }) =>
       scope.kind === 'host' ? hosts.has(scope.host) : scope.kind === 'node' && keys.has(scope.node),
     );
-  const groups = legacyNames
-    ? task.groups
-    : task.groups.map((group) => group.map((action) => withHostName(action, members)));
+  const groups = task.groups.map((group) => group.map((action) => withHostName(action, members)));
   return {
     ...task,
     stepDown,

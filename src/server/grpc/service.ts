@@ -264,7 +264,7 @@ export const cmsService = (deps: ServiceDeps): UntypedServiceImplementation => (
       // ydbops, which names no database, reports success for a listed tenant without nodes.
       const present = presenter(deps);
       const names =
-        numbers.topology === undefined && (deps.legacyNames === true || databaseOf(call) !== '')
+        numbers.topology === undefined && databaseOf(call) !== ''
           ? visibleNodes(caller, await deps.maintenance.nodes()).flatMap(({ node }) =>
               node.id === undefined ? [`/${node.cluster}`] : [],
             )

@@ -205,10 +205,3 @@ test('retry_after is sent only when the call granted nothing', async () => {
   expect((await lock(client, [1, 2])).result.retryAfter).toBeUndefined();
   expect((await client.refresh('roll')).result.retryAfter).toBeDefined();
 });
-
-test('with legacy names, nodes have the names of their Hosts and every database is listed', async () => {
-  const client = (await open({ legacyNames: true })).client('orders');
-  expect((await client.nodes()).result.nodes.map(({ host }) => host)).toEqual(['db1', 'db2', 'db3']);
-  expect((await client.listDatabases()).result.paths).toContain('/default/orders');
-  expect(targets(await lock(client, ['db2']))).toEqual(['db2']);
-});

@@ -21,18 +21,10 @@ import { applyOutcome, startStep } from '../../../src/mongodb/plan/steps.ts';
 import { advance } from '../../../src/mongodb/plan/updateState.ts';
 import type { BackupFacts, BackupJobReport } from '../../../src/protocol/backups.ts';
 import type { VolumeFacts } from '../../../src/protocol/facts.ts';
-import type { Feature } from '../../../src/protocol/features.ts';
+import { FEATURES } from '../../../src/protocol/features.ts';
 import type { PbmInventory } from '../../../src/protocol/pbm/contract.ts';
 import { PBM_SCHEDULES } from '../pbmSchedules.ts';
 import { desired, host, observed, running, seen } from './fixtures.ts';
-
-const FEATURES: readonly Feature[] = [
-  'resizeOplog',
-  'applySettings',
-  'storageMarker',
-  'shardedSnapshots',
-  'onlineSnapshots',
-];
 
 const clusters = new WeakMap<Desired, DetailedPreview>();
 

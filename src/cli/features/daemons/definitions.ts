@@ -76,10 +76,6 @@ const listen = (command: CliCommand): CliCommand =>
     )
     .option('--maintenance-topology <name>', 'the topology that gRPC clients without a scope see')
     .option('--maintenance-step-down', 'step a primary down before granting its lock to a gRPC client')
-    .option(
-      '--maintenance-legacy-names',
-      'show gRPC clients Host names and all databases, as Belay 0.1.0 did',
-    )
     .option('--maintenance-tenants', 'show managed databases to gRPC clients as tenants, not storage nodes')
     .option(
       '--maintenance-max-unavailable <limit>',

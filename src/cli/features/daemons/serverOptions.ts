@@ -134,7 +134,6 @@ interface MaintenanceListen {
   readonly maintenanceTopology?: string;
   readonly maintenanceScope?: readonly string[];
   readonly maintenanceStepDown?: boolean;
-  readonly maintenanceLegacyNames?: boolean;
   readonly maintenanceTenants?: boolean;
   readonly maintenancePriority?: number;
   readonly maintenanceMaxUnavailable?: string;
@@ -153,12 +152,11 @@ export function maintenanceOf(
   const settings = {
     ...(options.maintenanceScope === undefined ? {} : { scopes: parseScopes(options.maintenanceScope) }),
     ...(options.maintenanceStepDown === true ? { stepDown: true } : {}),
-    ...(options.maintenanceLegacyNames === true ? { legacyNames: true } : {}),
     ...(options.maintenanceTenants === true ? { tenants: true } : {}),
   };
   if (at === undefined && Object.keys(settings).length > 0)
     throw usage(
-      '--maintenance-legacy-names, --maintenance-scope, --maintenance-step-down and --maintenance-tenants apply only to the gRPC endpoint',
+      '--maintenance-scope, --maintenance-step-down and --maintenance-tenants apply only to the gRPC endpoint',
       'add --maintenance-listen HOST:PORT',
     );
   if (at === undefined) return own;

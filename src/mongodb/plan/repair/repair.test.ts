@@ -12,6 +12,7 @@ import type { Desired, Observed } from '../core/types.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
 import { hostRecovery } from '../status/advice/recovery.ts';
+import { statusWarnings } from '../status/statusWarnings.ts';
 import { disruptionsOf } from '../steps.ts';
 
 class Damaged extends Play {
@@ -330,6 +331,9 @@ test('a member whose agent is refused as too old is not replaced, and the status
   const observed = set.reading();
   const input = { desired, state, observed, now, all: views(state, observed) };
   const remedies = [{ description: expect.stringMatching(/^on db2, install .* belay setup agent/) }];
+  expect(statusWarnings(input).filter(({ code }) => code === 'AgentTooOld')).toMatchObject([
+    { message: expect.stringContaining('db2 is refused, because its version 0.6.0'), remedies },
+  ]);
   expect(hostRecovery(input, state.members[1]!)).toMatchObject(remedies);
 });
 

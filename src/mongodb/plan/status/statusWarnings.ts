@@ -1,6 +1,8 @@
 /** The warnings of a database's status. */
 
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
+import { manual } from '../../../model/remedies/remedy.ts';
+import { AGENT_TOO_OLD, tooOldAgent } from '../../../protocol/agentVersion.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/mode.ts';
 import { migrationProblems, shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
@@ -8,6 +10,7 @@ import type { Cluster } from '../core/cluster.ts';
 import { isOnConnectedHost, isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
 import { limitWarnings } from '../core/health/limits.ts';
+import type { MemberView } from '../core/interpret.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem, problemsOf } from '../core/problems.ts';
 import { groupsOf, isReplacement } from '../core/topology.ts';
@@ -29,6 +32,7 @@ import { waitingBuildProblems } from './waitingBuilds.ts';
 export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state, observed, all } = input;
   return [
+    ...refusedAgents(all),
     ...limitWarnings(input),
     ...unappliedFields(desired, state, all),
     ...clusterAuthWarnings(input),
@@ -50,6 +54,15 @@ export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
     ...problemsOf('UserNotReady', dataAccessWarnings(state)),
     ...buildWarnings(input),
   ];
+}
+
+function refusedAgents(all: readonly MemberView[]): readonly ProblemDraft[] {
+  const versions = new Map(all.map(({ member, observed }) => [member.host, observed?.refusedAgent]));
+  return [...versions].flatMap(([host, version]) => {
+    if (host === null || version === undefined) return [];
+    const { message, fix } = tooOldAgent(host, version);
+    return { ...problem(AGENT_TOO_OLD, message, manual(fix)), subject: host };
+  });
 }
 
 function sharedHosts({ state, desired }: Cluster): string[] {

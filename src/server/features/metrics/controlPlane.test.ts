@@ -18,7 +18,6 @@ test('counters and histograms in seconds are exported beside the released gauges
   for (const line of [
     '# TYPE belay_store_writes_total counter',
     'belay_store_writes_total 7',
-    'belay_store_writes 7',
     'belay_store_history_writes_total 2',
     'belay_hosts 0',
     'belay_lease_held{partition="0"} 1',
@@ -26,7 +25,7 @@ test('counters and histograms in seconds are exported beside the released gauges
     'belay_store_clock_skew_seconds -1.5',
     'belay_clusters{phase="Ready"} 0',
     'belay_engine_effects_total{outcome="failed"} 0',
-    'belay_engine_step_millis{step="reconfig"} 1500',
+    'belay_engine_steps_total{step="reconfig"} 1',
     'belay_engine_step_duration_seconds_sum{step="reconfig"} 1.5',
     'belay_api_request_duration_seconds_sum{method="GET",route="/readyz"} 0.02',
   ])

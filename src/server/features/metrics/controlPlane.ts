@@ -45,37 +45,22 @@ export function makeMetrics(parts: {
     },
   });
   const gauge = (...args: Parameters<typeof collected>): Gauge => new Gauge(collected(...args));
-  /** Exports `NAME_total`, and the gauge `NAME` that Belay 0.1.0 had. */
-  const counter = (name: string, help: string, read: Read, label?: string): void => {
+  const counter = (name: string, help: string, read: Read, label?: string): Counter =>
     new Counter(collected(`${name}_total`, help, read, label));
-    gauge(name, `Deprecated: use ${name}_total`, read, label);
-  };
   const histogram = (name: string, help: string, ...labelNames: string[]): Histogram =>
     new Histogram({ name, help, labelNames, buckets: BUCKETS, registers });
 
   const { metrics } = engine;
-  const steps =
-    (field: 'count' | 'millis'): Read =>
-    () =>
-      [...metrics.steps].map(([kind, step]) => [kind, step[field]] as const);
   counter('belay_engine_passes', 'Reconciles', () => metrics.passes);
   counter('belay_engine_pass_failures', 'Failed reconciles', () => metrics.passFailures);
   counter('belay_engine_pass_writes', 'Store writes by reconciles', () => metrics.passWrites);
   counter('belay_engine_effects', 'Steps by outcome', () => Object.entries(metrics.effects), 'outcome');
   counter('belay_engine_refusals', 'Guard refusals by reason', () => metrics.refusals, 'reason');
   counter('belay_engine_waits', 'Waits and blocks by reason', () => metrics.waits, 'reason');
-  counter('belay_engine_steps', 'Steps by kind', steps('count'), 'step');
+  counter('belay_engine_steps', 'Steps by kind', () => metrics.steps, 'step');
   counter('belay_store_writes', 'Write transactions', () => store.writes);
-  new Counter(
-    collected(
-      'belay_store_history_writes_total',
-      'Write transactions of metric history',
-      () => store.metricWrites,
-    ),
-  );
+  counter('belay_store_history_writes', 'Write transactions of metric history', () => store.metricWrites);
   counter('belay_lease_renewals', 'Lease renewals', () => engine.leases.renewals);
-  gauge('belay_engine_pass_millis', 'Deprecated: total reconcile time', () => metrics.passMillis);
-  gauge('belay_engine_step_millis', 'Deprecated: total step time', steps('millis'), 'step');
   gauge('belay_engine_converged', 'Converged databases', () => metrics.converged);
   gauge('belay_clusters', 'Databases by phase', () => phases(engine.informer), 'phase');
   gauge('belay_hosts', 'Hosts seen since start', () => agents.hosts().length);

@@ -23,7 +23,6 @@ class Fixture extends BackupFixture {
     this.now = NOW;
     // No scheduled backup is due after this leap in time.
     this.state = withBackup(this.state, { schedules: [] });
-    this.features = ['dataDirectories', 'backups'];
     this.perform();
   }
 

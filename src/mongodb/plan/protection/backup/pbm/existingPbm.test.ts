@@ -20,7 +20,6 @@ function adopted(
   const f = new BackupFixture({ pitr: true, ...policy });
   const { backup: _, ...state } = f.state;
   f.state = { ...state, adoption: { ...NEW_ADOPTION, stage: 'Finished', ...adoption } } as State;
-  f.features = ['claimPbm'];
   f.runsPbm = false;
   return f;
 }
@@ -62,7 +61,6 @@ test('an installation that the record lacks is found by the claim', () => {
 test('a database that an earlier release adopted keeps its backups', () => {
   const f = new BackupFixture();
   f.state = { ...f.state, adoption: { ...NEW_ADOPTION, stage: 'Finished' } };
-  f.features = [...f.features, 'claimPbm'];
   f.add('b', 'Waiting');
   f.inventory = { ...f.inventory, foreignAgents: ['192.0.2.7'] };
   expect(f.steps()).toMatchObject([{ kind: 'pbmJob', task: { kind: 'backup' } }]);
