@@ -82,7 +82,14 @@ export function goalSteps(input: PlannerInput): readonly GoalStep[] {
   });
 }
 
-const pbmHashOf = (input: PlannerInput): number => goalHash(input, { run: true, pbm: true });
+/** New keys for the same storage restart nothing, so they do not count. */
+function pbmHashOf(input: PlannerInput): number {
+  const { keyFile } = backupState(input.state);
+  const state = keyFile
+    ? withBackup(input.state, { keyFile: { ...keyFile, fingerprint: null } })
+    : input.state;
+  return goalHash({ ...input, state }, { run: true, pbm: true });
+}
 
 /** Notes PBM's part of each current goal, also of one that an earlier release has sent. */
 export function trackGoals(input: PlannerInput): State {

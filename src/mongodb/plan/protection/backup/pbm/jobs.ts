@@ -80,11 +80,10 @@ export function pbmTasks(input: PlannerInput, queued: readonly QueuedBackup[]): 
   if (config !== null) return isRepeatedRepair(input, config) ? [] : [config];
   const afterProfile = (backup: BackupRequest, task: JobTask | null): JobTask | null => {
     const storage = storageNameOf(input, backup);
-    return storageObstacle(input, storage) === null ? (profileTask(input, storage) ?? task) : null;
+    const obstacle = storageObstacle(input, storage) ?? keyFileWait(input, storage);
+    return obstacle === null ? (profileTask(input, storage) ?? task) : null;
   };
-  const backups = queued.map(({ backup, task }) =>
-    keyFileWait(input, storageNameOf(input, backup)) === null ? afterProfile(backup, task) : null,
-  );
+  const backups = queued.map(({ backup, task }) => afterProfile(backup, task));
   const deletions = backupsOf(input)
     .filter(isDeletable)
     .map((backup) => {

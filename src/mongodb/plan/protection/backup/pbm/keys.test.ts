@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { FEATURES } from '../../../../../protocol/features.ts';
 import { JOB_STEP } from '../../../core/stepNames.ts';
 import { goalSteps } from '../goals.ts';
@@ -65,6 +66,18 @@ test.each([
   f.add('there', 'Succeeded');
   expect(nextTask(f)).toMatchObject({ kind: 'configure', config: { storage: 'main', keyFile: true } });
   expect(remedies(f)).toEqual([]);
+});
+
+test('a deletion waits for the keys of its storage, and does not put them in a profile', () => {
+  const f = onBucket();
+  f.storage = {};
+  f.otherStorages = { first: bucket('b'), second: bucket('c') };
+  f.add('old', 'Succeeded', {}, { deleting: true });
+  f.backups = f.backups.map((old) => ({ ...old, status: { ...old.status, storage: 'second' } }));
+  const listed = { name: f.backups[0]?.status.pbmName, state: 'succeeded', startedAt: 0 } as BackupInfo;
+  f.inventory = { ...f.inventory, profiles: ['second'], backups: [listed] };
+  for (const storage of ['first', 'second']) f.add(storage, 'Waiting', { storage });
+  expect(nextTask(f)).toMatchObject({ kind: 'addProfile', name: 'first', keyFile: true });
 });
 
 test('while PBM saves the oplog, other keys stay in a profile only for their backup, and are reported', () => {

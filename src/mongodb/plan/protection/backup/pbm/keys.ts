@@ -67,7 +67,7 @@ export function pbmStorage(input: PlannerInput): string | undefined {
   return needsOtherKeys && hostWithoutKeyFile(input) === undefined ? next : main;
 }
 
-/** Why a backup to this storage must wait for its keys to be in the file. */
+/** Why a job on this storage must wait for its keys to be in the file. */
 export function keyFileWait(input: PlannerInput, name: string): ProblemDraft | null {
   const [next = name] = queuedStorages(input);
   return name === next || needsNoKeys(input, name)
@@ -79,6 +79,8 @@ export function keyFileWait(input: PlannerInput, name: string): ProblemDraft | n
 export function updateKeyFile(input: PlannerInput): State {
   const { state, desired, observed } = input;
   const { keyFile, withoutPbm } = backupState(state);
+  // Adding or removing the file restarts pbm-agent.
+  if (state.restore?.active?.stage === 'restoreData' || state.restore?.hold?.physical) return state;
   const none = keyFile === undefined ? state : withBackup(state, { keyFile: undefined });
   if (withoutPbm !== undefined || hostWithoutKeyFile(input) !== undefined) return none;
   const source = restoreStopsBackups(state) ? state.restore?.active?.source : undefined;
@@ -86,7 +88,6 @@ export function updateKeyFile(input: PlannerInput): State {
     source && source.snapshot === undefined
       ? { ...source, access: observed.backup?.sourceAccess }
       : undefined;
-  // The storage of a running restore must keep its keys, also if its BackupStorage is deleted.
   if (restored && !readsKeyFile(restored.access)) return state;
   const own = [pbmStorage(input), queuedStorages(input)[0]].flatMap((storage) =>
     storage === undefined ? [] : { namespace: desired.namespace, storage, access: accessOf(input, storage) },
