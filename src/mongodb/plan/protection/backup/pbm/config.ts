@@ -26,12 +26,12 @@ import { backupState, isContinuous, policyOf, savesOplogWithPbm } from '../state
 import type { BackupRequest } from '../types.ts';
 import { inventoryOf, usesPbm } from './agents.ts';
 import {
+  configRevision,
+  configuredAs,
   hostWithoutKeyFile,
   needsNoKeys,
   pbmStorage,
-  profileRevision,
   queuedStorages,
-  wantedStorage,
 } from './keys.ts';
 import type { PbmConfig, PbmTask } from './types.ts';
 
@@ -82,8 +82,7 @@ export function configTask(input: PlannerInput): PbmTask | null {
   const shards = input.state.replicaSets.filter((set) => set.role === 'shardServer' && set.registered).length;
   const config: PbmConfig = {
     storage: name,
-    revision: storage.revision,
-    ...wantedStorage(input, name),
+    ...configuredAs(input.state, storage),
     pitr: kept?.pitr ?? {
       enabled: oplogOnly || (policy.pitr && !isContinuous(input) && hasBase(input)),
       oplogSpanMin: policy.oplogSpan / MINUTE,
@@ -93,9 +92,9 @@ export function configTask(input: PlannerInput): PbmTask | null {
     ...(oplogOnly && shards > 0 && { shards }),
   };
   const emptied = wasEmptied(input, name);
-  // PBM keeps a copy of the keys in each backup's record, which only a resync replaces.
+  // PBM keeps a copy of the storage, with any keys, in each backup's record, which only a resync replaces.
   const resync =
-    (applied && profileRevision(applied.config)) !== profileRevision(config) ||
+    (applied && configRevision(applied.config)) !== configRevision(config) ||
     inventory.storage !== storage.location ||
     emptied;
   const { enabled, running, needsBase } = inventory.pitr;
@@ -138,10 +137,11 @@ export function isRepeatedRepair({ state, now }: PlannerInput, task: PbmTask): b
 }
 
 export function profileTask(input: PlannerInput, name: string): PbmTask | null {
-  const wanted = wantedStorage(input, name);
-  if (wanted === undefined || name === pbmStorage(input) || !usesPbm(input)) return null;
+  const storage = storageOf(input, name);
+  if (storage === undefined || name === pbmStorage(input) || !usesPbm(input)) return null;
+  const wanted = configuredAs(input.state, storage);
   const current =
-    backupState(input.state).profiles[name] === profileRevision(wanted) &&
+    backupState(input.state).profiles[name] === configRevision(wanted) &&
     inventoryOf(input)?.profiles.includes(profileName(name));
   return current ? null : { kind: 'addProfile', name, ...wanted };
 }

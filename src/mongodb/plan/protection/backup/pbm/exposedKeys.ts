@@ -9,12 +9,12 @@ import type { State } from '../../../core/types.ts';
 import { backupsOf, hasArchive, storageOf } from '../catalog/backups.ts';
 import { backupState, savesOplogWithPbm, withBackup } from '../state.ts';
 import { hasRunPbm } from './agents.ts';
-import { hostWithoutKeyFile, needsNoKeys, profileRevision } from './keys.ts';
+import { configRevision, hostWithoutKeyFile, needsNoKeys } from './keys.ts';
 
 /** The storages whose current keys are in PBM's config. */
 function configuredWithKeys(input: PlannerInput): readonly string[] {
   const { applied, profiles } = backupState(input.state);
-  const main = applied === null ? [] : [[applied.config.storage, profileRevision(applied.config)]];
+  const main = applied === null ? [] : [[applied.config.storage, configRevision(applied.config)]];
   return [...main, ...Object.entries(profiles)].flatMap(([name = '', revision]) =>
     storageOf(input, name)?.revision === revision ? name : [],
   );

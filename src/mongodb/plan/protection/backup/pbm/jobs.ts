@@ -40,7 +40,7 @@ import {
   pbmTaskTarget,
   profileTask,
 } from './config.ts';
-import { keyFileWait, pbmStorage, profileRevision } from './keys.ts';
+import { configRevision, keyFileWait, pbmStorage } from './keys.ts';
 import { PBM } from './method.ts';
 import type { PbmTask } from './types.ts';
 
@@ -145,7 +145,7 @@ function endTask(
       return withBackup(state, { applied: { config: task.config, at: now } });
     case 'addProfile':
       return withBackup(state, {
-        profiles: { ...backupState(state).profiles, [task.name]: profileRevision(task) },
+        profiles: { ...backupState(state).profiles, [task.name]: configRevision(task) },
       });
     case 'deletePitr':
       return withBackup(state, { oplogPrunedTo: task.olderThan });

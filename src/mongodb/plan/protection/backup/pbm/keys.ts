@@ -15,7 +15,8 @@ import {
   unfinishedBackups,
 } from '../catalog/backups.ts';
 import { backupState, policyOf, savesOplogWithPbm, withBackup } from '../state.ts';
-import type { S3Access } from '../types.ts';
+import type { ObservedStorage, S3Access } from '../types.ts';
+import type { PbmConfig } from './types.ts';
 
 /** The host of a member whose agent has no key file, and removes a profile in a way that ends the restorable range. */
 export const hostWithoutKeyFile = ({ all }: PlannerInput): string | undefined =>
@@ -100,22 +101,14 @@ export function updateKeyFile(input: PlannerInput): State {
   return withBackup(state, { keyFile: { namespace, storage, fingerprint: first.access.keys.fingerprint } });
 }
 
-/** Changes with all that PBM's config has of a profile. */
-export const profileRevision = ({
-  revision,
-  keyFile,
-}: {
-  readonly revision: string;
-  readonly keyFile?: true;
-}): string => (keyFile ? `${revision}/keyFile` : revision);
+type Configured = Pick<PbmConfig, 'revision' | 'keyFile'>;
 
-/** The storage as PBM is to be configured for it; undefined if it does not exist. */
-export function wantedStorage(
-  input: PlannerInput,
-  name: string | undefined,
-): { readonly revision: string; readonly keyFile?: true } | undefined {
-  const storage = storageOf(input, name);
-  return (
-    storage && { revision: storage.revision, ...(isInKeyFile(input.state, storage.s3) && { keyFile: true }) }
-  );
-}
+/** How PBM is to be configured for a storage. */
+export const configuredAs = (state: State, { revision, s3 }: ObservedStorage): Configured => ({
+  revision,
+  ...(isInKeyFile(state, s3) && { keyFile: true }),
+});
+
+/** Equals the storage's own revision if its keys are in PBM's config. */
+export const configRevision = ({ revision, keyFile }: Configured): string =>
+  keyFile ? `${revision}/keyFile` : revision;

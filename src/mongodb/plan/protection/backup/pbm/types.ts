@@ -40,7 +40,7 @@ export interface PbmState {
   /** The database needs no PBM. With `hasKeys`, PBM's collections still have its config, which can include a storage's keys. */
   readonly withoutPbm?: 'hasKeys' | 'clean';
   readonly applied: { readonly config: PbmConfig; readonly at: Millis } | null;
-  /** Storage name to the `profileRevision` of its profile. */
+  /** Storage name to the `configRevision` of its profile. */
   readonly profiles: Readonly<Record<string, string>>;
   readonly oplogPrunedTo: Millis;
   /** Every backup that PBM started up to this time has had a Backup object. */
