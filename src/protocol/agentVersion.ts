@@ -13,9 +13,9 @@ export const AGENT_TOO_OLD = 'AgentTooOld';
 /** By the suffix of a dedicated host's name. */
 const PLATFORM_FIXES: Readonly<Record<string, string>> = {
   kubernetes:
-    'upgrade the Helm release with --set database.image= and delete such pods one at a time; each returns on its volume with a new agent',
+    'upgrade the Helm release with --set database.image= and delete such pods one at a time, the primary last; each returns on its volume with a new agent',
   zerops:
-    'delete the runtimes of such members one at a time; Belay recreates each on its volume with a new agent (docs/tasks/zerops.md#upgrade-the-agents)',
+    'delete the runtimes of such members one at a time, the primary last; Belay recreates each on its volume with a new agent (docs/tasks/zerops.md#upgrade-the-agents)',
 };
 
 /** Says that a host's agent is refused, and how to upgrade it. */

@@ -428,7 +428,7 @@ export const hostFacts = object({
   /** As in `ObservedHost`. Absent if the agent opens no public routes. */
   publicAddresses: list(text).exactOptional(),
   agentVersion: text,
-  /** Read it with `supports`. A newer agent may list unknown names. */
+  /** Read it with `lacks`. A newer agent may list unknown names. */
   features: list(text),
   /** The host runs the simulator in place of MongoDB, so it has no backups. */
   simulated: flag.exactOptional(),

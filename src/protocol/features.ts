@@ -5,40 +5,31 @@
 import { fieldNames } from '../base/records.ts';
 import type { HostFacts, MemberFacts } from './facts.ts';
 
-/** The text completes "the agent on HOST cannot". The second text is what the user can do instead of upgrading the agent. */
-type Limitation = string | readonly [cannot: string, alternative: string];
-
-/** A current agent reports these names with its host and with each member. The next release deletes the rows and their checks. */
+/** A current agent reports these names with its host and with each member. Each text completes "the agent on HOST cannot". */
 const LIMITATIONS = {
   /** Includes reporting where they listen. */
   hostAddress: "limit members to the host's address",
   /** Includes removing a profile without ending the restorable range. */
   pbmKeyFile: "keep a storage's keys out of PBM's configuration",
   blockReads: 'refuse reads during a logical restore',
-} as const satisfies Record<string, Limitation>;
+} as const;
 
 export type Feature = keyof typeof LIMITATIONS;
 export const FEATURES: readonly Feature[] = fieldNames(LIMITATIONS);
 
 type Report = Pick<HostFacts | MemberFacts, 'features'> | null | undefined;
 
-/** Whether the agent that sent a report has the feature. Without a report it is unknown, and the result is false. */
-export const supports = (report: Report, feature: Feature): boolean =>
-  report?.features.includes(feature) === true;
-
 /** The agent has sent a report and is known not to have the feature. */
 export const lacks = (report: Report, feature: Feature): boolean =>
-  report != null && !supports(report, feature);
+  report != null && !report.features.includes(feature);
 
 /** Says what the agent on a host cannot do without the feature. */
 export const limitation = (host: string | null, feature: Feature): string =>
-  `the agent on ${host} cannot ${[LIMITATIONS[feature]].flat()[0]}`;
+  `the agent on ${host} cannot ${LIMITATIONS[feature]}`;
 
 /** The limitation, followed by what the user can do about it. */
-export function upgradeAdvice(host: string | null, feature: Feature): string {
-  const [, alternative] = [LIMITATIONS[feature]].flat();
-  return `${limitation(host, feature)}; upgrade it${alternative ? `, or ${alternative}` : ''}`;
-}
+export const upgradeAdvice = (host: string | null, feature: Feature): string =>
+  `${limitation(host, feature)}; upgrade it`;
 
 interface ReportingMember {
   readonly member: { readonly host: string | null };

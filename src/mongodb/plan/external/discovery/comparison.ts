@@ -101,7 +101,7 @@ const NOT_RECORDED: Finding = {
   code: 'SettingsUnknown',
   message:
     "the old primary's settings were not recorded, so they are not compared with the new members', and a PBM installation, whose backups stop when the primary moves, is not noticed",
-  fix: 'check for PBM, and compare getParameter and the size of the oplog before you finish; agents older than 0.3.0 record nothing',
+  fix: 'check for PBM, and compare getParameter and the size of the oplog before you finish; releases before 0.3.0 recorded nothing',
 };
 
 /** What changes for the replica set's users, as far as the spec and the record show it. */

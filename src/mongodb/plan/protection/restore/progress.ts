@@ -353,14 +353,11 @@ function nextStage(
   return STAGES[stage].enter?.({ ...input, state }, restore) ?? state;
 }
 
-/** How the restored data differs from the backup, and whether it went unchecked. */
+/** How the restored data differs from the backup. */
 function resultNotes(input: PlannerInput, restore: ActiveRestore): readonly string[] {
-  const { source, stage, failure, unverified } = restore;
+  const { source, failure } = restore;
   if (failure !== undefined) return [];
   // The preparation of a snapshot has named its own.
   const absent = restore.switches && !source?.snapshot ? absenceNotes(input, restore) : [];
-  if (source === null) return absent;
-  const unchecked = wantsCheck(restore) && stage !== 'checkResult' && unverified === undefined;
-  const why = "an agent needs an upgrade to restore the backup's settings and to check the result";
-  return [...absent, ...settingsNotes(input, restore), ...(unchecked ? [why] : [])];
+  return source === null ? absent : [...absent, ...settingsNotes(input, restore)];
 }
