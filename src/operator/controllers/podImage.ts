@@ -65,7 +65,12 @@ async function holdOf(
 ): Promise<Omit<Choice, 'image'> | undefined> {
   const { image } = scope.context.pods;
   // The control plane is upgraded first: its upgrade can still be refused, and it need not work with newer agents.
-  if (compareVersions(goal.belay?.agents?.version ?? '0.0.0', pkg.version) < 0) return { risks: [] };
+  if (compareVersions(goal.belay?.agents?.version ?? '0.0.0', pkg.version) < 0) {
+    scope.warnings.push(
+      `the pods get the image ${image} when the control plane has been upgraded to ${pkg.version}`,
+    );
+    return { risks: [] };
+  }
   const interruption = interruptionRisk(database, groups, image);
   if (interruption !== undefined) return { risks: [interruption] };
   const name = checkName(scope);

@@ -1,5 +1,5 @@
 /** Starts the agent in a member's runtime, and hands the member to it. */
-import { asBelayError, BelayError } from '../../base/error.ts';
+import { asBelayError, BelayError, hasCode } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import type { Agents, HostOperation, Precondition } from '../../channel/agents.ts';
@@ -9,7 +9,7 @@ import type { ResourceRef, RuntimeRef } from '../platform.ts';
 import type { Job } from './jobs.ts';
 import { type ControlPlaneAddress, deployYaml } from './manifests.ts';
 import { readOwnership } from './ownership.ts';
-import { CONFIRM_LIMIT, isChanging, PROCESS_LIMIT } from './project.ts';
+import { CONFIRM_LIMIT, PROCESS_LIMIT } from './project.ts';
 import { claimServices } from './provision.ts';
 import { appVersionSchema, type Service } from './schemas.ts';
 
@@ -87,18 +87,23 @@ export async function upgradeAgent(
   ref: RuntimeRef,
   member: MemberSpec,
   precondition: Precondition,
+  deleteRuntime: () => Promise<void>,
 ): Promise<void> {
   const { project, stepId } = job;
   const { id: serviceId, host, address, port } = ref;
   const { runtime, volume } = await servicesOf(job, ref, member);
   const upload = hasOutdatedAgent(deps, host) ? await uploadAgent(deps, job, runtime) : null;
-  await refuseIfPeerChanges(job, ref);
+  await refuseIfPeerDeploys(job, ref);
   // The agent checks the precondition as late as possible. It restarts the member only for another version.
   const spec = { ...member, address, port, portFixed: true };
   await onAgent(deps.agents, job, host, { kind: 'deploy', id: stepId, serviceId, spec, ...precondition });
   if (upload === null) return;
   const yaml = deployYaml(ref, volume.id, member, deps.enrollment.controlPlane());
-  await deployUpload(deps, job, runtime, upload, yaml);
+  await deployUpload(deps, job, runtime, upload, yaml).catch(async (error: unknown) => {
+    // A failed deployment can leave no container. Without its runtime, the member gets a new one on its volume.
+    if (hasCode(error, 'PlatformFailed') && !deps.agents.host(host)?.connected) await deleteRuntime();
+    throw error;
+  });
   await project.api.until(
     `the new agent in ${runtime.name} to connect`,
     CONFIRM_LIMIT,
@@ -117,10 +122,12 @@ async function servicesOf(
 }
 
 /** A deployment outlasts the control plane that began it, and its member looks healthy until Zerops stops the container. */
-async function refuseIfPeerChanges({ project }: Job, { id, clusterUid }: RuntimeRef): Promise<void> {
-  for (const service of (await project.services()).filter(isChanging))
-    if (service.id !== id && (await readOwnership(project, service)).owner?.clusterUid === clusterUid)
-      throw new BelayError('PlatformFailed', `Zerops is still changing service ${service.name}`);
+async function refuseIfPeerDeploys({ project }: Job, { id, clusterUid }: RuntimeRef): Promise<void> {
+  for (const other of await project.beingDeployed()) {
+    const service = other === id ? null : await project.service(other);
+    if (service !== null && (await readOwnership(project, service)).owner?.clusterUid === clusterUid)
+      throw new BelayError('PlatformFailed', `Zerops is still deploying service ${service.name}`);
+  }
 }
 
 /** Returns the id of the new app version. */

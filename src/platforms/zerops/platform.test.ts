@@ -314,3 +314,33 @@ test('a volume whose creation failed is created again', async () => {
   const { volume } = await member.create();
   expect(fake.service(volume.id).status).toBe('ACTIVE');
 });
+
+/** From now on, the members' agents are outdated, and connected while `isConnected` says so. */
+function withOutdatedAgents(isConnected: () => boolean): void {
+  const host = () => ({ connected: isConnected(), facts: { agentVersion: '0.7.0' } });
+  const { spec } = member;
+  platform.close();
+  open({ agents: { ...agents, host, member: () => ({}) } as unknown as Agents });
+  Object.assign(member, { spec });
+}
+
+test.each([
+  ['keeps the runtime whose container still runs', true],
+  ['deletes the runtime that it has left without a container', false],
+])('a failed deployment of a new agent %s', async (_, survives) => {
+  const { runtime, volume } = await deployed();
+  fake.processFaults.push([/deploy/, 'error']);
+  withOutdatedAgents(() => survives || fake.processFaults.length > 0);
+  expect(await deploy(runtime)).toMatchObject(failed('no capacity'));
+  expect([runtime, volume].map(({ id }) => fake.services.has(id))).toEqual([survives, true]);
+});
+
+test('no agent is replaced while Zerops still deploys another member of the database', async () => {
+  const { runtime } = await deployed();
+  const hostname = `${member.desired.name}-1`;
+  const spec = { ...member.spec, hostname, owner: { ...member.spec.owner, member: hostname, hostname } };
+  await member.succeeds(platform.createMember(spec, null, attempt()));
+  fake.start('stack.deploy', fake.find(runtimeName(hostname)) ?? null, () => new Promise(() => {}));
+  withOutdatedAgents(() => true);
+  expect(await deploy(runtime)).toMatchObject(failed(`still deploying service ${runtimeName(hostname)}`));
+});

@@ -1,6 +1,6 @@
 /** Each member is a runtime service with its own agent, and a Local Storage service, in one Zerops project. */
 
-import { asBelayError, BelayError, hasCode } from '../../base/error.ts';
+import { asBelayError, BelayError } from '../../base/error.ts';
 import { err, ok } from '../../base/result.ts';
 import type { Secret } from '../../base/secret.ts';
 import { type Bytes, MINUTE, type Millis } from '../../base/units.ts';
@@ -133,12 +133,7 @@ export class ZeropsPlatform implements Platform {
       );
     if (hasOutdatedAgent(this.#deps, runtime.host))
       return this.#jobs.start(runtime.clusterUid, attempt, (job) =>
-        upgradeAgent(this.#deps, job, runtime, spec, precondition).catch(async (error: unknown) => {
-          // A failed deployment can leave no container. Without its runtime, the member gets a new one on its volume.
-          if (hasCode(error, 'PlatformFailed') && !agents.host(runtime.host)?.connected)
-            await this.#deleteRuntime(job, runtime);
-          throw error;
-        }),
+        upgradeAgent(this.#deps, job, runtime, spec, precondition, () => this.#deleteRuntime(job, runtime)),
       );
     const { operationId } = await this.#agent.deploy(runtime, spec, attempt, precondition);
     return { operationId: ON_AGENT + operationId };

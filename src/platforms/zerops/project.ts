@@ -19,6 +19,7 @@ import {
 export const PROCESS_LIMIT: Millis = 25 * MINUTE;
 export const CONFIRM_LIMIT: Millis = MINUTE;
 const ENDED = /^(FINISHED|DONE|FAILED|CANCELL?ED)$/;
+const IN_FLIGHT = '&statuses=PENDING,RUNNING,ROLLBACKING,CANCELING';
 const CHANGING = /^(NEW|CREATING|UPGRADING|SCALING|DELETING)$/;
 
 export const isChanging = ({ status }: Service): boolean => CHANGING.test(status);
@@ -61,16 +62,20 @@ export class Project {
   settled(id: string): Promise<Service | null> {
     return this.api.until(`the processes of Zerops service ${id}`, PROCESS_LIMIT, async () => {
       const processes = await this.api
-        .list(
-          `/service-stack/${id}/process`,
-          processSchema,
-          '&statuses=PENDING,RUNNING,ROLLBACKING,CANCELING',
-        )
+        .list(`/service-stack/${id}/process`, processSchema, IN_FLIGHT)
         .catch(ignoring('serviceStackNotFound'));
       if (processes?.some(({ status }) => !ENDED.test(status))) return false;
       const service = await this.service(id);
       return service !== null && isChanging(service) ? false : service;
     });
+  }
+
+  /** The ids of the services with a deployment in progress. */
+  async beingDeployed(): Promise<readonly string[]> {
+    const processes = await this.api.list(`/project/${this.id}/process`, processSchema, IN_FLIGHT);
+    return processes.flatMap(({ actionName, status, serviceStackId }) =>
+      actionName === 'stack.deploy' && !ENDED.test(status) && serviceStackId ? serviceStackId : [],
+    );
   }
 
   /** The outcome of the process that created the service, if Zerops still lists it. */

@@ -14,6 +14,7 @@ export const processSchema = z.object({
   id: text,
   status: text,
   actionName: text.nullish(),
+  serviceStackId: text.nullish(),
   error: failureSchema.nullish(),
   publicMeta: z.object({ failReason: text.nullish() }).nullish().catch(null),
 });

@@ -54,6 +54,11 @@ export const endpoints = (project: FakeProject): Endpoints => ({
         : [...project.processes.values()].filter((one) => one.serviceStackId === id && !one.forgotten),
       url,
     ),
+  [`GET /project/${project.id}/process`]: ({ url }) =>
+    page(
+      [...project.services.values()].flatMap((service) => project.running(service)),
+      url,
+    ),
   ...services(project),
   ...variables(project),
   ...deployments(project),
