@@ -67,7 +67,11 @@ const forbidden = [
     to: { path: '^src/mongodb/', reachable: true },
   },
   { name: 'no-test-code', from: product('^src/'), to: { path: '^(test|simulator|bench)/|\\.test\\.ts$' } },
-  { name: 'pure', from: product(pure), to: { pathNot: [pure, 'node_modules/(zod|yaml|croner)/'] } },
+  {
+    name: 'pure',
+    from: product(pure),
+    to: { pathNot: [pure, 'node_modules/(zod|yaml|croner|@exodus/bytes)/'] },
+  },
   { name: 'resolves', from: { path: '^src/' }, to: { couldNotResolve: true } },
 ].map((rule) => ({ ...rule, severity: 'error' }));
 

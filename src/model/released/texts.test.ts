@@ -92,10 +92,3 @@ test('a released version promised an undo only in its message', () => {
   const status = { undoUntil: '2026-01-02T00:00:00Z', message: `restored; ${undoNote}; 1 user returns` };
   expect(translateReleased('Restore', status)).toEqual({ ...status, undoNote });
 });
-
-test('Belay 0.3.0 told a harmless step only by its text', () => {
-  const [harmless, other] = [{ impact: 'nothing goes down' }, { impact: 'writes pause for an election' }];
-  expect(translateReleased('plan', { steps: [harmless, other] })).toEqual({
-    steps: [{ ...harmless, effect: 'None' }, other],
-  });
-});

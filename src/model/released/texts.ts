@@ -6,7 +6,7 @@
 import { SECOND } from '../../base/units.ts';
 import type { RangeEndCode } from '../kinds/rangeEnd.ts';
 import { causeOfOutput, type RestoreCause, showsHostError } from '../kinds/restoreCause.ts';
-import { isMap, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
+import { isMap, type Loose, textAt } from '../schema/paths.ts';
 
 const RANGE_END_CODES: ReadonlyMap<string, RangeEndCode> = new Map([
   ['the database was restored', 'Restored'],
@@ -72,9 +72,6 @@ function withHold(lock: Loose): Loose {
   return { hold: { holder, why: why.join(': ') }, ...lock };
 }
 
-const withEffect = (step: unknown): unknown =>
-  textAt(step, 'impact') === 'nothing goes down' ? { effect: 'None', ...mapAt(step) } : step;
-
 function withUndoNote(status: Loose): Loose {
   if (status['undoUntil'] === undefined || status['undoNote'] !== undefined) return status;
   const [undoNote] = /it can be undone until [^;]*/.exec(textAt(status, 'message') ?? '') ?? [];
@@ -95,8 +92,6 @@ const TRANSLATIONS = {
   failure: withCause,
   /** Belay's own request for a maintenance lock. */
   lock: withHold,
-  /** A control plane's answer to `belay plan`. */
-  plan: (plan) => ({ ...plan, steps: listAt(plan, 'steps').map(withEffect) }),
 } satisfies Record<string, (data: Loose) => unknown>;
 
 /** Returns `data` with the codes that it lacks. The data of any other source needs no translation. */

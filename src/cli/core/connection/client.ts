@@ -9,7 +9,6 @@ import { BelayError, hasCode, usage } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { BelayObject } from '../../../model/index.ts';
-import { translateReleased } from '../../../model/released/texts.ts';
 import { sleep } from '../io.ts';
 
 export const hasKind = <Kind extends BelayObject['kind']>(
@@ -73,10 +72,9 @@ export class ApiClient {
   }
 
   /** Calls a route of `src/api`, such as `GET tokens`. A signal replaces the default timeout. */
-  readonly call: Client<Rest, { readonly signal?: AbortSignal }> = client(async (method, url, input) => {
-    const answer = await this.json(method, url, input);
-    return input.query?.['dryRun'] === 'plan' ? translateReleased('plan', answer) : answer;
-  });
+  readonly call: Client<Rest, { readonly signal?: AbortSignal }> = client((method, url, input) =>
+    this.json(method, url, input),
+  );
 
   /** The code of the error with which the control plane's store fails. Null if it works, or if that is unknown. */
   async storeFailure(): Promise<string | null> {
