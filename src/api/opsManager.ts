@@ -47,6 +47,12 @@ export const storageSchema = jobSchema.extend({
   credential: someText().optional(),
   /** The password encrypts the snapshots. */
   password: someText().optional(),
+  passwordChange: z
+    .enum(['Keep', 'Replace'])
+    .optional()
+    .describe(
+      'By default, a password that does not open the existing backups is refused. Keep applies the rest with the stored password. Replace stores the given one anyway.',
+    ),
 });
 
 const storedBackup = object({
@@ -82,7 +88,10 @@ export function projectObjectRoutes<Kind extends string, Body extends z.ZodType>
       id: `delete${kind}`,
       summary: `Delete a ${kind}`,
       role: 'operator',
-      query: { keepFiles: choiceParameter(['true', 'false']) },
+      query: {
+        keepFiles: choiceParameter(['true', 'false']),
+        discardUndo: choiceParameter(['true', 'false']),
+      },
       responses: { ...responses, 204: ['Gone'] },
     },
   });

@@ -42,7 +42,9 @@ export const plan = named('Plan', {
   generation: object({ from: integer.nullable(), to: integer.nullable() }),
   destroys: text.exactOptional().describe('The data that a restore destroys.'),
   undoable: flag.exactOptional().describe('The restore keeps that data for an undo.'),
-  deletes: text.exactOptional().describe('The backups and times that retention deletes after the change.'),
+  deletes: text
+    .exactOptional()
+    .describe('The backups and times that retention deletes after the change, unless that is confirmed.'),
   changes: list(object({ path: text, from: z.unknown(), to: z.unknown() })),
   steps: list(step),
   refusals: list(object({ by: text, detail: text, fix: text })),

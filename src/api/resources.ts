@@ -34,12 +34,26 @@ const dryRun = z.enum(MODES, 'must be validate or plan').optional().meta({
   description: 'Write nothing. validate: check the request; plan: also list the steps',
   enum: MODES,
 });
+const WRITE = {
+  dryRun,
+  deleteBackups: flagParameter(
+    'true: confirm a change of spec.backup that deletes backups or restorable times',
+  ),
+};
+const writeQuery = (kind: string) => (kind === 'MongoDB' ? WRITE : { dryRun }) as typeof WRITE;
 const IF_MATCH = { 'If-Match': 'Required resourceVersion, or * for any existing object' };
 const keepBackups = flagParameter('true: leave the backup files on the storage');
 const KEEP = {
   keepVolumes: flagParameter('Remove only the runtimes'),
   keepBackups,
   deleteBackups: flagParameter('true: also delete the backups and the saved oplog, which stay by default'),
+};
+
+const UNDO = { discardUndo: flagParameter('true: also delete the replaced data that an undo needs') };
+const DELETION_QUERIES: Readonly<Record<string, Partial<typeof KEEP & typeof UNDO>>> = {
+  MongoDB: KEEP,
+  Backup: { keepBackups },
+  Restore: UNDO,
 };
 
 const DELETES: Readonly<Record<string, string>> = {
@@ -74,7 +88,9 @@ const applied = object({
   name: object({ kind: text, namespace: text, name: text }).nullable(),
   objects: list(z.union(KINDS.map(({ kind }) => objectOf(kind)))),
   warnings: list(warning),
-  deletes: text.optional().describe('The backups and times that retention deletes after the change.'),
+  deletes: text
+    .optional()
+    .describe('The backups and times that retention deletes after the change, unless that is confirmed.'),
 });
 
 const events = {
@@ -97,7 +113,7 @@ export const RESOURCES = routes('documents', {
     summary: 'Create or update an object of any supported API version',
     role: 'operator',
     scope: 'handler',
-    query: { namespace: textParameter('Default namespace'), dryRun },
+    query: { namespace: textParameter('Default namespace'), ...WRITE },
     body: anyDocument.describe(
       'One document. A dry run also accepts {"document": …, "pendingSecrets": […]}, and then sees those Secret documents as if they were stored. The BackupStorages in an additional "pendingStorages" count for the password that snapshots need.',
     ),
@@ -130,7 +146,7 @@ export function collectionRoutes<Kind extends string, Plural extends string>(kin
       summary:
         kind === 'Operation' ? 'Create an operation; the name is generated if omitted' : `Create a ${kind}`,
       role: 'operator',
-      query: { dryRun },
+      query: writeQuery(kind),
       body: component<unknown>(kind),
       documentTypes,
       responses: {
@@ -181,7 +197,7 @@ export function objectRoutes<Kind extends string, Path extends string>(kind: Kin
       id: `replace${kind}${suffix}`,
       summary: `Create or replace a ${kind}; a given resourceVersion must be current`,
       role: 'operator',
-      query: { dryRun },
+      query: writeQuery(kind),
       headers: { ...IF_MATCH, 'If-None-Match': '*: only create' },
       body: component<unknown>(kind),
       documentTypes,
@@ -193,7 +209,7 @@ export function objectRoutes<Kind extends string, Path extends string>(kind: Kin
       id: `patch${kind}${suffix}`,
       summary: `Update a ${kind} with a JSON merge patch (RFC 7386)`,
       role: 'operator',
-      query: { dryRun },
+      query: writeQuery(kind),
       headers: IF_MATCH,
       body: anyDocument,
       documentTypes: ['application/merge-patch+json'],
@@ -204,7 +220,7 @@ export function objectRoutes<Kind extends string, Path extends string>(kind: Kin
       id: `delete${kind}${suffix}`,
       summary: `Delete a ${kind}${DELETES[kind] ?? ''}`,
       role: 'operator',
-      query: (kind === 'MongoDB' ? KEEP : kind === 'Backup' ? { keepBackups } : {}) as Partial<typeof KEEP>,
+      query: DELETION_QUERIES[kind] ?? {},
       headers: IF_MATCH,
       responses: { 202: ['In progress', objectOf(kind)], 204: ['Gone'] },
     },

@@ -1,6 +1,7 @@
 // @module-tag archive
 // @module-tag restore
 /** Resources are applied too early, in random orders, and are left over from a deleted database. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -9,6 +10,7 @@ import { OWN_DATA, RECOVERY, Site } from '../support/kubernetes/deletions.ts';
 import { mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { advised, resource, s3Storage, snapshotStorage } from '../support/kubernetes/recovery.ts';
+import { REPLACE_PASSWORD } from '../support/snapshots.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
 
 const SEED = 20261231;
@@ -72,7 +74,7 @@ describe.skipIf(ownCluster() === undefined)('resources in any order', { timeout:
     await team.kubectl('annotate', 'mdb/orders', 'belay.dev/delete-volumes=true');
     await orders.delete();
     await until('the claim to go', async () => !(await hasClaim()));
-    await team.apply(secretOf('snapshots', { password: 'a mistyped password' }));
+    await team.apply(secretOf('snapshots', { password: 'a mistyped password' }, REPLACE_PASSWORD));
     await orders.apply(RECOVERY);
     expect(await advised(team, 'orders', 'RestoreBackup')).toContain('oplogPosition');
     expect((await team.phase('backupstorage/main', 'Failed')).status?.message).toContain('password');

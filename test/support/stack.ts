@@ -319,8 +319,16 @@ export class Stack {
     return out;
   }
 
+  /** Confirms a shorter retention. */
   apply(document: unknown, namespace = 'default'): Promise<{ outcome: string; objects: ApiObject[] }> {
-    return this.server.api.request('POST', '/api/v1/apply', { body: document, query: { namespace } });
+    const send = (query = {}): ReturnType<Stack['apply']> =>
+      this.server.api.request('POST', '/api/v1/apply', { body: document, query: { namespace, ...query } });
+    // Earlier releases do not know the parameter.
+    return send().catch((error: { problems?: readonly { path: string }[] }) =>
+      error.problems?.some(({ path }) => path === 'spec.backup.confirmRetention')
+        ? send({ deleteBackups: 'true' })
+        : Promise.reject(error),
+    );
   }
 
   async object(plural: string, name: string, namespace = 'default'): Promise<ApiObject | null> {

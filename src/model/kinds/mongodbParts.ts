@@ -188,6 +188,12 @@ export const backupSchema = z.strictObject({
     .describe(
       'More storages that each keep a complete recovery window, with their own snapshots and oplog archive. Requires recoveryWindow.',
     ),
+  confirmRetention: z
+    .string()
+    .optional()
+    .describe(
+      'Confirms a change that deletes backups or restorable times. The refusal of such a change gives the value, such as "7d". It confirms no other retention.',
+    ),
   archiveInterval: durationWithin({ least: SECOND, most: 10 * MINUTE, text: 'must be from 1s to 10m' })
     .optional()
     .describe('With recoveryWindow, how often the oplog is uploaded. Defaults to 10s.'),

@@ -5,9 +5,10 @@ import type { ApiObject } from '../../api/objects.ts';
 import type { OpsManager } from '../../api/opsManager.ts';
 import { MINUTE } from '../../base/units.ts';
 import type { BackupStorage } from '../../model/index.ts';
+import { REPLACE_PASSWORD_ANNOTATION } from '../../model/kinds/storagePassword.ts';
 import { type Loose, mapAt, textAt, withoutNulls } from '../../model/schema/paths.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
-import type { Project } from '../opsmanager/project.ts';
+import type { Project, PublishedStorage } from '../opsmanager/project.ts';
 import { finishedStatus, jobOutcome, storageNames, storageOutcome } from '../plan/backups.ts';
 import { hashOf } from '../plan/certificates.ts';
 import {
@@ -90,7 +91,7 @@ export async function publishStorage(
   scope: Scope,
   project: Project,
   name: string,
-): Promise<ApiObject<'BackupStorage'>> {
+): Promise<PublishedStorage> {
   requireBelay(project);
   const storage = scope.get('BackupStorage', `${scope.namespace}/${name}`);
   if (storage === undefined)
@@ -107,9 +108,19 @@ export async function publishStorage(
   const credential = single && (await scope.value('Secret', scope.namespace, single.name, single.key));
   const key = spec.encryption?.passwordSecretKeyRef;
   const password = key && (await scope.value('Secret', scope.namespace, key.name, key.key));
-  return scope
-    .asLeader(project)
-    .putStorage(name, { spec, credentials, ...(single && { credential }), ...(key && { password }) });
+  const secret = key && (await scope.content('Secret', `${scope.namespace}/${key.name}`));
+  const published = await scope.asLeader(project).putStorage(name, {
+    spec,
+    credentials,
+    ...(single && { credential }),
+    ...(key && { password }),
+    ...(secret?.metadata.annotations?.[REPLACE_PASSWORD_ANNOTATION] === 'true' && {
+      passwordChange: 'Replace',
+    }),
+  });
+  if (published.refusal !== undefined && scope.resource.kind !== 'BackupStorage')
+    scope.warnings.push(published.refusal);
+  return published;
 }
 
 export async function reconcileStorage(scope: Scope): Promise<Outcome> {
@@ -126,14 +137,17 @@ export async function reconcileStorage(scope: Scope): Promise<Outcome> {
       'Name this storage in spec.backup of a MongoDB, or set its spec.opsManager.configMapRef.name and spec.credentials',
     );
   const project = await open(scope, ref);
-  const stored = await publishStorage(scope, project, resource.metadata.name).catch((error: unknown) => {
-    // A control plane that lost its store has lost the project too.
-    if (hasStatus(error, 404)) scope.context.sessions.delete(resource.metadata.uid);
-    throw error;
-  });
+  const { stored, refusal } = await publishStorage(scope, project, resource.metadata.name).catch(
+    (error: unknown) => {
+      // A control plane that lost its store has lost the project too.
+      if (hasStatus(error, 404)) scope.context.sessions.delete(resource.metadata.uid);
+      throw error;
+    },
+  );
   const { status, metadata } = stored;
   scope.status['backups'] = status?.backups;
   scope.warnings.push(...(status?.warnings ?? []));
+  if (refusal !== undefined) return failed('PasswordRefused', refusal);
   const outcome = storageOutcome(status && status.observedGeneration === metadata.generation ? status : {});
   return outcome.ready ? ((await showContents(scope, project)) ?? outcome) : outcome;
 }
@@ -341,12 +355,22 @@ export async function finalizeJob(scope: Scope): Promise<void> {
   const ref = savedRef(resource);
   const isBackup = resource.kind === 'Backup';
   if (ref === undefined || (isBackup && resource.status?.['submittedGeneration'] === undefined)) return;
-  const keepFiles = isBackup && resource.metadata.annotations?.[DELETE_FILES_ANNOTATION] !== 'true';
+  const deletesFiles = resource.metadata.annotations?.[DELETE_FILES_ANNOTATION] === 'true';
+  const query = {
+    ...(isBackup && !deletesFiles && { keepFiles: true }),
+    ...(resource.kind === 'Restore' && deletesFiles && { discardUndo: true }),
+  };
   await scope.cleanUp(async () => {
     const project = scope.asLeader(await reconnect(scope, resource, ref));
-    await project
-      .belay(`DELETE ${jobPath(resource)}`, { ...named(resource), query: keepFiles ? { keepFiles } : {} })
-      .catch(ignoreNotFound);
+    try {
+      await project.belay(`DELETE ${jobPath(resource)}`, { ...named(resource), query }).catch(ignoreNotFound);
+    } catch (error) {
+      const until = hasStatus(error, 409) && textAt((await getJob(project, resource))?.status, 'undoUntil');
+      if (!until) throw error;
+      // A prune of GitOps deletes a Restore as soon as it leaves the repository.
+      const message = `The replaced data stays until ${until}, for a Restore with undo: ${remoteName(resource)}`;
+      return scope.event('Normal', 'InUse', message);
+    }
     if ((await getJob(project, resource)) !== undefined)
       throw new Halt(pending('Deleting', `Waiting for the control plane to delete the ${resource.kind}`));
   });

@@ -4,8 +4,9 @@ import type { Client, Input } from '../../api/client.ts';
 import type { ApiObject } from '../../api/objects.ts';
 import type { OpsManager } from '../../api/opsManager.ts';
 import { equalValues } from '../../base/equal.ts';
+import { MINUTE, type Millis } from '../../base/units.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
-import { ApiError, ignoreNotFound } from '../http.ts';
+import { ApiError, hasStatus, ignoreNotFound } from '../http.ts';
 import { type Goal, goalSchema } from '../plan/automationConfig.ts';
 import type { Grant, Restart } from '../plan/rollout.ts';
 import type { AutomationConfig } from '../plan/shapes.ts';
@@ -16,6 +17,15 @@ interface StoredConfig {
   readonly config: AutomationConfig;
   readonly etag: string | undefined;
 }
+
+export interface PublishedStorage {
+  readonly stored: ApiObject<'BackupStorage'>;
+  /** Why the control plane keeps the previous password. */
+  readonly refusal?: string | undefined;
+}
+
+/** Each attempt tries the password on the storage. */
+const PASSWORD_RETRY: Millis = MINUTE;
 
 /** The last publication in progress, by the URL of the project. Each resource has its own `Project`. */
 const publishing = new Map<string, Promise<void>>();
@@ -33,7 +43,10 @@ export class Project {
   /** The agent key that came with a new project, or that was created and may not be stored yet. */
   #agentKey: string | undefined;
   #last: StoredConfig | undefined;
-  readonly #storages = new Map<string, Loose>();
+  readonly #storages = new Map<
+    string,
+    { readonly body: Loose; readonly at: Millis; readonly refusal?: string }
+  >();
 
   constructor(client: OpsManagerClient, group: unknown) {
     this.#client = client;
@@ -146,14 +159,30 @@ export class Project {
   async putStorage(
     name: string,
     body: Input<OpsManager['PUT belay/backupstorages/{name}']>['body'],
-  ): Promise<ApiObject<'BackupStorage'>> {
+  ): Promise<PublishedStorage> {
     const params = { name };
-    const known = equalValues(this.#storages.get(name), body)
-      ? await this.belay('GET belay/backupstorages/{name}', { params }).catch(ignoreNotFound)
-      : undefined;
-    const stored = known ?? (await this.belay('PUT belay/backupstorages/{name}', { params, body }));
-    this.#storages.set(name, body);
-    return stored;
+    const at = performance.now();
+    const last = this.#storages.get(name);
+    if (
+      last &&
+      equalValues(last.body, body) &&
+      (last.refusal === undefined || at - last.at < PASSWORD_RETRY)
+    ) {
+      const stored = await this.belay('GET belay/backupstorages/{name}', { params }).catch(ignoreNotFound);
+      if (stored !== undefined) return { stored, refusal: last.refusal };
+    }
+    try {
+      const stored = await this.belay('PUT belay/backupstorages/{name}', { params, body });
+      this.#storages.set(name, { body, at });
+      return { stored };
+    } catch (error) {
+      if (!hasStatus(error, 409)) throw error;
+      // New keys and restores must not wait for the password.
+      const rest = { ...body, passwordChange: 'Keep' } as const;
+      const stored = await this.belay('PUT belay/backupstorages/{name}', { params, body: rest });
+      this.#storages.set(name, { body, at, refusal: error.message });
+      return { stored, refusal: error.message };
+    }
   }
 
   #path(path: string): string {

@@ -32,6 +32,7 @@ const RECORDED_FIELDS = new Set([
   'keepVolumes',
   'keepBackups',
   'deleteBackups',
+  'discardUndo',
 ]);
 const DENIALS = new Set([401, 403, 429]);
 

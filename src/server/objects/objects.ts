@@ -33,11 +33,12 @@ import { newRehearsalProblems, upgradeWarnings } from './rehearsals.ts';
 import {
   hasNewSource,
   newRestoreProblems,
+  refuseLostUndo,
   refuseRunningRestore,
   restoreSettingsWarnings,
 } from './restores.ts';
 import { withRestoreTarget } from './restoreTarget.ts';
-import { deletedByChange, deletionWarnings } from './retention.ts';
+import { type RetentionChange, retentionChange } from './retention.ts';
 import { applySecret, type Outcome } from './secretDocuments.ts';
 import { recordSpecChange } from './specChanges.ts';
 import { approvalOnApply } from './storageApproval.ts';
@@ -62,8 +63,7 @@ export interface Applied {
   readonly previous?: StoredObject;
   readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
   readonly warnings: readonly Warning[];
-  /** As in `Plan`. */
-  readonly deletes?: string;
+  readonly retention?: RetentionChange;
 }
 
 /** Request preconditions and options. */
@@ -80,6 +80,8 @@ export interface Conditions {
   readonly ifMatch?: string | undefined;
   /** Create only. Fails with `AlreadyExists`, or `PreconditionFailed` for `If-None-Match: *`. */
   readonly absent?: 'create' | 'if-none-match' | undefined;
+  /** Confirms a change of the retention, like `spec.backup.confirmRetention`. */
+  readonly deleteBackups?: boolean;
   /** A PUT, which also honours the resourceVersion of a converted document. */
   readonly replace?: true;
   /** Receives the result that the write is about to have. */
@@ -232,8 +234,8 @@ async function applyOver(
     annotations: { ...admitted.annotations, ...versioned.annotations, ...approval },
   };
   const expected = dryRunResult(noted, current);
-  const deletes = await deletedByChange(deps, current, expected.object);
-  const window = defaultWindowFindings(document, current, expected.object, deletes);
+  const retention = await retentionChange(deps, current, expected.object, conditions.deleteBackups);
+  const window = defaultWindowFindings(document, current, expected.object, retention?.deletes);
   if (window.problems.length > 0) throw invalid(document, window.problems);
   const warnings = [
     ...(versioned.warnings ?? []),
@@ -250,12 +252,19 @@ async function applyOver(
       : await backupWarnings(deps, key, object)),
     ...(current === null ? await restoreSettingsWarnings(deps, key, object) : []),
     ...upgradeWarnings(deps, current, expected.object),
-    ...deletionWarnings(deletes),
+    ...(retention ? [retention.finding] : []),
     ...oplogWindowWarnings(object, current),
     ...(noCertificates ? missingCertificateWarnings(admitted) : []),
   ];
-  const result = { ...expected, warnings, ...(deletes && { deletes }) };
+  const result = { ...expected, warnings, ...(retention && { retention }) };
   if (conditions.dryRun) return result;
+  if (retention?.isConfirmed === false)
+    throw invalid(document, [
+      {
+        ...retention.finding,
+        message: `${retention.finding.message}, or add --yes (deleteBackups=true in the API)`,
+      },
+    ]);
   conditions.beforeWrite?.({ ...result, ...(current && { previous: current }) });
   try {
     return { ...result, ...(await write(deps, noted, current, conditions.manager)) };
@@ -422,6 +431,7 @@ export async function deleteObject(
     readonly keepVolumes: boolean;
     readonly keepBackups?: boolean;
     readonly deleteBackups?: boolean;
+    readonly discardUndo?: boolean;
     readonly ifMatch?: string | undefined;
     readonly by?: string;
     readonly manager?: string;
@@ -443,6 +453,7 @@ export async function deleteObject(
         };
     await refuseInUse(deps, key);
     refuseRunningRestore(object);
+    if (!options.discardUndo) await refuseLostUndo(deps, object);
     await refuseStrandingDeletion(deps, object, options.keepVolumes);
     if (await droppedTask(deps, object, options.by)) return null;
     return replaced(deps, object, change);

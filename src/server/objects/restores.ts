@@ -192,6 +192,18 @@ export function refuseRunningRestore(object: StoredObject): void {
   });
 }
 
+/** The data that a restore has replaced may have the only copy of the last writes, and goes with its Restore. */
+export async function refuseLostUndo({ store, clock }: ApiDeps, object: StoredObject): Promise<void> {
+  if (!isKind(object, 'Restore') || !(Date.parse(object.status?.undoUntil ?? '') > clock.now())) return;
+  const database = await store.get(databaseKeyOf(object));
+  if (database?.metadata.deletionTimestamp !== null) return;
+  throw new BelayError(
+    'Refused',
+    `deleting restore ${object.metadata.name} also deletes the data that it replaced, which its undo needs`,
+    { fix: `wait until ${object.status?.undoUntil}, or add --yes (discardUndo=true in the API)` },
+  );
+}
+
 /** Warns about a known problem of the backup, and about its settings that a new Restore or clone would not have. */
 export async function restoreSettingsWarnings(
   deps: ApiDeps,

@@ -12,7 +12,7 @@ import { listAll } from '../../engine/listAll.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
 import { booleanAt, type Loose, textAt } from '../../model/schema/paths.ts';
-import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
+import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { derivedId } from '../core/records.ts';
@@ -27,7 +27,8 @@ import { type ProjectCall, type ProjectRoute, page, route, serveInProject } from
 import { backupForTime, importNamed } from './storageContents.ts';
 
 /** Strict, so that a misspelt option deletes no files. */
-const deletionSchema = z.strictObject({ keepFiles: z.enum(['true', 'false']).optional() });
+const choice = z.enum(['true', 'false']).optional();
+const deletionSchema = z.strictObject({ keepFiles: choice, discardUndo: choice });
 
 export const BACKUP_ROUTES: readonly ProjectRoute[] = [
   'BackupStorage',
@@ -105,9 +106,13 @@ const credentialsName = (call: ProjectCall): string =>
   `storage-${derivedId(call.project.orgId, nameOf(call))}`;
 
 async function applyStorage(call: ProjectCall, body: z.output<typeof storageSchema>): Promise<ApiObject> {
-  const { spec: given, credential, password } = body;
+  const { spec: given, credential, passwordChange } = body;
   const credentials = credential === undefined ? body.credentials : { credential };
   const name = credentialsName(call);
+  const kept =
+    passwordChange === 'Keep' &&
+    (await call.deps.secrets.get(namedSecret(call.project.namespace, name, 'password')));
+  const password = kept ? kept.reveal() : body.password;
   if (credentials === undefined && given['credentialsSecretRef'] !== undefined)
     throw invalidRequest([
       { path: 'credentials', message: 'is required instead of spec.credentialsSecretRef' },
@@ -137,6 +142,7 @@ async function applyStorage(call: ProjectCall, body: z.output<typeof storageSche
       namespace: call.project.namespace,
       name,
       values: Object.fromEntries(values.map(([key, value]) => [key, secret(value)])),
+      replacesPassword: passwordChange === 'Replace',
     },
     { dryRun: false, by: null },
   );
@@ -191,9 +197,13 @@ async function applyJob(
 
 async function remove(call: ProjectCall, kind: string): Promise<ApiObject | undefined> {
   const { deps, project, audit } = call;
-  const keepBackups = parse(deletionSchema, call.query).keepFiles === 'true';
+  const { keepFiles, discardUndo } = parse(deletionSchema, call.query);
   const object = await find(call, kind);
-  const left = await deleteObject(deps, keyOf(object), { keepVolumes: false, keepBackups });
+  const left = await deleteObject(deps, keyOf(object), {
+    keepVolumes: false,
+    keepBackups: keepFiles === 'true',
+    discardUndo: discardUndo === 'true',
+  });
   if (kind === 'BackupStorage')
     await deps.secrets.delete(namedSecretPrefix(project.namespace, credentialsName(call)));
   audit.target = `${kind}/${object.metadata.name}`;

@@ -23,10 +23,9 @@ import {
   updateProject,
 } from '../features/projects/projects.ts';
 import { configSecret, type Published, readPublished } from '../features/projects/published.ts';
-import { admit } from '../objects/admission.ts';
+import { admit, invalid } from '../objects/admission.ts';
 import { applyDocument } from '../objects/objects.ts';
 import { upgradeWarnings } from '../objects/rehearsals.ts';
-import { deletionWarnings } from '../objects/retention.ts';
 import { databaseName, readDeployment } from './deployment.ts';
 import { databaseOf, managerFor, ownObject, referenceProblems } from './objects.ts';
 import { operationProblems } from './processOperations.ts';
@@ -152,9 +151,10 @@ async function checkAdmission(
     references.length > 0
       ? references
       : await problemsOf(async () => {
-          const { object, deletes } = await applyDocument(deps, document, project.namespace, conditions);
+          const { object, retention } = await applyDocument(deps, document, project.namespace, conditions);
           if (isKind(object, 'MongoDB')) admitted = object;
-          risks = [...deletionWarnings(deletes), ...upgradeWarnings(deps, current, object)];
+          if (retention?.isConfirmed === false) throw invalid(document, [retention.finding]);
+          risks = [...(retention ? [retention.finding] : []), ...upgradeWarnings(deps, current, object)];
         });
   const problems = [
     ...(await operationProblems(deps, project, admitted, translation.processes, requests)),

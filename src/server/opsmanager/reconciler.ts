@@ -165,7 +165,14 @@ async function applyDeployment(
   const apply = async (document: Loose): Promise<void> => {
     checkLease();
     const manager = managerFor(project, 'MongoDB');
-    await applyDocument(deps, document, namespace, { dryRun: false, by: null, manager, exactVersion });
+    // The config was published only with the confirmation that its retention needed.
+    await applyDocument(deps, document, namespace, {
+      dryRun: false,
+      by: null,
+      manager,
+      exactVersion,
+      deleteBackups: true,
+    });
   };
   await apply(documentFor(translation, await ownObject(deps.store, project, 'MongoDB', translation.name)));
   const stored = (await ownObjects(deps.store, project, 'MongoDBUser')).filter(

@@ -18,6 +18,7 @@ export const snapshotScheduleSchema = z.looseObject({
   weeklySnapshotRetentionWeeks: wholeNumber(0, 365).default(2),
   monthlySnapshotRetentionMonths: wholeNumber(0, 84).default(1),
   pointInTimeWindowHours: wholeNumber(0, MAX_WINDOW_HOURS).default(24),
+  confirmRetention: z.string().optional(),
   referenceHourOfDay: wholeNumber(0, 23).default(0),
   referenceMinuteOfHour: wholeNumber(0, 59).default(0),
   referenceTimeZoneOffset: z
@@ -78,6 +79,7 @@ export function backupPolicy(schedule: z.output<typeof snapshotScheduleSchema>, 
     schedules: schedules
       .filter((entry) => entry.keep > 0)
       .map((entry) => ({ ...entry, ...(type && { type }) })),
+    ...(schedule.confirmRetention && { confirmRetention: schedule.confirmRetention }),
     ...oplogPolicy(schedule.pointInTimeWindowHours, current),
   };
 }

@@ -58,7 +58,7 @@ const cache = (database: MongoDB): unknown =>
   queries.setQueryData([urlOf('GET namespaces/{ns}/mongodb/{name}', at(database.metadata))], database);
 
 /** Returns null if the document has changed. Status updates also change the resourceVersion, and are retried. */
-async function replace(base: MongoDB, document: unknown, attempts = 5): Promise<MongoDB | null> {
+async function replace(base: MongoDB, document: unknown, plan: Plan, attempts = 5): Promise<MongoDB | null> {
   const current = await call('GET namespaces/{ns}/mongodb/{name}', at(base.metadata));
   cache(current);
   if (!sameDocument(base, current)) return null;
@@ -66,10 +66,11 @@ async function replace(base: MongoDB, document: unknown, attempts = 5): Promise<
     return await call('PUT namespaces/{ns}/mongodb/{name}', {
       ...at(base.metadata),
       body: document,
+      query: plan.deletes === undefined ? {} : { deleteBackups: true },
       headers: { 'if-match': current.metadata.resourceVersion },
     });
   } catch (error) {
-    if (attempts > 1 && hasStatus(error, 412)) return replace(base, document, attempts - 1);
+    if (attempts > 1 && hasStatus(error, 412)) return replace(base, document, plan, attempts - 1);
     throw error;
   }
 }
@@ -160,7 +161,7 @@ export function Change({
   const apply = async (reviewed: Plan): Promise<void> => {
     const after = base ? await lastStepTime(base.metadata) : 0;
     const stored = await (base
-      ? replace(base, document?.value)
+      ? replace(base, document?.value, reviewed)
       : call('POST namespaces/{ns}/mongodb', { params: { ns }, body: document?.value }));
     if (stored === null) return;
     drafts.delete(uid);

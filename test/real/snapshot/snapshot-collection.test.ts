@@ -156,6 +156,6 @@ test('a database is rewound in place, the time after that is restorable, and an 
   expect(await tenantNow()).toEqual(tenant(before));
   expect(await untilRestore(stack, 'first')).not.toHaveProperty('undoUntil');
   expect(await replacedNames()).not.toEqual([]);
-  await stack.run('delete', 'restore', 'undone');
+  await stack.run('delete', 'restore', 'undone', '--yes');
   await expect.poll(replacedNames, { timeout: stack.patience }).toEqual([]);
 });

@@ -300,6 +300,7 @@ spec:
                     storage: {description: Name of the main BackupStorage of this namespace., x-kubernetes-preserve-unknown-fields: true}
                     recoveryWindow: {description: 'Any moment of this period can be restored. Belay takes daily snapshots and archives the oplog, both encrypted, so the storage needs a password. Defaults to "14d", unless a schedule is logical or physical, or schedules is [].', x-kubernetes-preserve-unknown-fields: true}
                     copies: {description: "More storages that each keep a complete recovery window, with their own snapshots and oplog archive. Requires recoveryWindow.", x-kubernetes-preserve-unknown-fields: true}
+                    confirmRetention: {description: 'Confirms a change that deletes backups or restorable times. The refusal of such a change gives the value, such as "7d". It confirms no other retention.', x-kubernetes-preserve-unknown-fields: true}
                     archiveInterval: {description: "With recoveryWindow, how often the oplog is uploaded. Defaults to 10s.", x-kubernetes-preserve-unknown-fields: true}
                     schedules: {description: "Backup schedules and retention. Without a recoveryWindow, [] means backups on demand only.", x-kubernetes-preserve-unknown-fields: true}
                     compression: {description: Compression method for backups., x-kubernetes-preserve-unknown-fields: true}

@@ -177,7 +177,7 @@ test.each([
   expect(out + err).toContain(expected);
 });
 
-test('apply asks on a terminal before a change deletes backups, and warns a script', async () => {
+test('a change that deletes backups needs a confirmation, also in a script', async () => {
   const keeping = (keep: number) => ({
     stdin: `${ORDERS_YAML}  backup: {storage: main, schedules: [{name: daily, cron: '0 2 * * *', keep: ${keep}}]}\n`,
   });
@@ -189,11 +189,29 @@ test('apply asks on a terminal before a change deletes backups, and warns a scri
   const loss = expect.stringContaining('permanently deletes 1 backup (monday)');
   expect((await run('apply -f -', { ...keeping(1), ...answers(false) })).code).toBe(1);
   expect(await run('plan -q -f -', keeping(1))).toMatchObject({ out: loss });
-  expect(await run('apply -f -', { ...keeping(1), ...answers(false), script: true })).toMatchObject({
-    code: 0,
-    out: 'mongodb/orders configured\n',
-    err: loss,
+  expect(await run('apply -f -', keeping(1))).toMatchObject({ code: 2, err: loss });
+  expect((await run('apply -f -', keeping(7))).err).toContain('all but the newest 7 backups');
+  const env = { BELAY_EDITOR: "sed -i 's/keep: 14/keep: 1/'" };
+  expect(await run('edit mongodb orders', { env })).toMatchObject({ code: 4, err: loss });
+  const patch = (keep: number, fields = {}) => ({
+    spec: { backup: { schedules: [{ name: 'daily', cron: '@daily', type: 'logical', keep }], ...fields } },
   });
+  expect((await run(`patch mongodb orders -p ${JSON.stringify(patch(1))}`)).code).toBe(2);
+  const send = (body: object, query = '') =>
+    cli.api.call('PATCH', `/api/v1/namespaces/default/mongodb/orders${query}`, {
+      body,
+      headers: { 'content-type': 'application/merge-patch+json' },
+    });
+  expect((await send(patch(1))).text).toContain('set confirmRetention to \\"14d,daily=1\\"');
+  expect((await send(patch(9, { confirmRetention: '14d,daily=9' }))).status).toBe(200);
+  expect((await send(patch(8))).status).toBe(422);
+  expect((await send(patch(8), '?deleteBackups=true')).status).toBe(200);
+  expect((await run(`patch mongodb orders -y -p ${JSON.stringify(patch(7))}`)).code).toBe(0);
+  expect((await run('apply -f -', { ...keeping(6), ...answers(true) })).code).toBe(0);
+  expect(
+    (await run('edit mongodb orders -y', { env: { BELAY_EDITOR: "sed -i 's/keep: 6/keep: 5/'" } })).code,
+  ).toBe(0);
+  expect(await run('apply -y -f -', keeping(1))).toMatchObject({ code: 0, err: loss });
 });
 
 test.each([
@@ -204,6 +222,22 @@ test.each([
   const metadata = (await stored('MongoDB', 'orders'))?.metadata;
   expect(metadata?.deletionTimestamp).toEqual(expect.any(String));
   expect(metadata?.annotations[KEEP_BACKUPS_ANNOTATION]).toBe(kept);
+});
+
+test('deleting a Restore that can still be undone needs a confirmation', async () => {
+  await cli.api.store.create({
+    kind: 'Restore',
+    namespace: 'default',
+    name: 'rewind',
+    spec: { mongodbResourceRef: { name: 'orders' }, backup: 'good', namespaces: [] },
+    status: { state: 'Succeeded', undoUntil: '2999-01-01T00:00:00Z' },
+  });
+  expect((await cli.api.call('DELETE', '/api/v1/namespaces/default/restores/rewind')).status).toBe(409);
+  expect(await run('delete restore rewind')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('--yes'),
+  });
+  expect((await run('delete restore rewind --yes')).code).toBe(0);
 });
 
 test('commands report results and mistakes with their exit codes', async () => {

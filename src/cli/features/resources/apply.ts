@@ -59,11 +59,13 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
   if (!options.dryRun && !options.yes) await confirmLosses(context, documents, dryRuns);
   const responses: ApplyResponse[] = [];
   for (const [index, document] of documents.entries()) {
+    // A loss that has arisen since the question is refused.
+    const deleteBackups = options.yes || deletedBy(dryRuns[index]) !== undefined;
     const result = await applyDocument(
       context,
       document,
       documents,
-      options.dryRun ? dryRuns[index] : undefined,
+      options.dryRun ? { dryRun: dryRuns[index] } : { deleteBackups },
     );
     if ('report' in result) return refuse(context, [result.report]);
     responses.push(result.answer);
@@ -80,7 +82,7 @@ export async function validateDocuments(
   documents: readonly SourceDocument[],
 ): Promise<{ readonly dryRuns: readonly Attempt[]; readonly reports: readonly Report[] }> {
   const dryRuns = await inChunks(documents, (document) =>
-    attempt(context, document, true, dryRunBody(document, documents, context.namespace)),
+    attempt(context, document, { dryRun: 'validate' }, dryRunBody(document, documents, context.namespace)),
   );
   const refused = dryRuns.flatMap((result) => ('report' in result ? [result.report] : []));
   return { dryRuns, reports: [...refused, ...nameReports(documents, context.namespace, refused)] };
@@ -91,9 +93,9 @@ export async function applyDocument(
   context: Context,
   document: SourceDocument,
   documents: readonly SourceDocument[],
-  dryRun?: Attempt,
+  { dryRun, deleteBackups }: { readonly dryRun?: Attempt | undefined; readonly deleteBackups?: boolean } = {},
 ): Promise<Attempt> {
-  const result = dryRun ?? (await attempt(context, document, false));
+  const result = dryRun ?? (await attempt(context, document, { deleteBackups: deleteBackups || undefined }));
   if ('report' in result) return result;
   const warnings = unresolved(result.answer.warnings, documents, context.namespace);
   await printOutcome(context, document, { ...result.answer, warnings }, dryRun ? ' (dry run)' : '');
@@ -117,16 +119,19 @@ const objectOrList = (objects: readonly ApiObject[]): unknown =>
 
 type Attempt = { readonly answer: ApplyResponse } | { readonly report: Report };
 
+const deletedBy = (result: Attempt | undefined): string | undefined =>
+  result !== undefined && 'answer' in result ? result.answer.deletes : undefined;
+
 async function attempt(
   context: Context,
   document: SourceDocument,
-  dryRun: boolean,
+  query: { readonly dryRun?: 'validate'; readonly deleteBackups?: true | undefined },
   body: unknown = document.value,
 ): Promise<Attempt> {
   try {
     const answer = await context.client.call('POST apply', {
       body,
-      query: { namespace: context.namespace, dryRun: dryRun ? 'validate' : undefined },
+      query: { namespace: context.namespace, ...query },
     });
     return { answer };
   } catch (error) {
@@ -166,8 +171,6 @@ async function confirmLosses(
 ): Promise<void> {
   for (const { value } of documents)
     if (textAt(value, 'kind') === 'Restore') await confirmRestore(context, value);
-  // A script gets only the warning, because earlier releases needed no --yes.
-  if (!context.io.isInteractive()) return;
   for (const { name, deletes } of dryRuns.flatMap((result) => ('answer' in result ? result.answer : [])))
     if (deletes !== undefined)
       await confirm(context, `change of ${name?.name} permanently deletes ${deletes}`, 'add --yes');

@@ -64,7 +64,7 @@ export function changeCommands(program: CliCommand): void {
     .run(async (c, o) => (await import('./apply.ts')).apply(c, o));
   program
     .subcommand('edit <kind> [name]', 'change an object in your editor')
-    .option('-y, --yes', 'skip the confirmation prompt for a disruptive change')
+    .option('-y, --yes', 'skip the confirmation prompt for a disruptive change, or one that deletes backups')
     .examples('belay edit mongodb orders')
     .run(async (c, o, ...words) => (await import('./edit.ts')).edit(c, words, flag(o, 'yes')));
   program

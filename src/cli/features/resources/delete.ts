@@ -16,6 +16,7 @@ import { follow } from '../../core/display/progress.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
+import { confirm } from '../../core/input/confirm.ts';
 import type { WaitOptions } from '../../core/options.ts';
 import {
   backupsOf,
@@ -66,6 +67,7 @@ export async function remove(
   const goes = (object: ApiObject): boolean => !stays(object);
   if (!options.keepBackups) recoverable.forEach(refuseUnsavedWrites);
   await confirmAll(context, objects.filter(goes), options.deleteBackups ? backups : [], options);
+  const yes = options.yes || (await confirmLostUndo(context, objects));
   const kept = [
     ...objects.filter(stays),
     ...keptObjects(objects, { ...options, keepBackups: options.keepBackups || recoverable.length > 0 }),
@@ -75,7 +77,7 @@ export async function remove(
   for (const batch of batchesOf(unneeded)) {
     const requested: { readonly target: Target; readonly remaining: ApiObject | undefined }[] = [];
     for (const target of batch)
-      requested.push({ target, remaining: await requestDeletion(context, target, options) });
+      requested.push({ target, remaining: await requestDeletion(context, target, { ...options, yes }) });
     for (const { target, remaining } of requested) await awaitDeletion(context, target, remaining, options);
   }
   if (!context.quiet) for (const database of recoverable) await reportKeptBackups(context, database);
@@ -155,6 +157,20 @@ async function confirmAll(
   if (!yes && databases.length > 0) await confirmDataLoss(context, databases, backups);
 }
 
+/** Returns whether the user has agreed to give up an undo. */
+async function confirmLostUndo(context: Context, objects: readonly ApiObject[]): Promise<boolean> {
+  const undoable = objects.filter(
+    (object) => hasKind(object, 'Restore') && Date.parse(object.status?.undoUntil ?? '') > context.now(),
+  );
+  if (undoable.length > 0)
+    await confirm(
+      context,
+      `deletes the data that restore ${namesOf(undoable)} replaced, so no undo is possible`,
+      'add --yes',
+    );
+  return undoable.length > 0;
+}
+
 const hasBackups = (kind: string): boolean => kind === 'MongoDB' || kind === 'Backup';
 
 const namesOf = (objects: readonly ApiObject[]): string =>
@@ -193,7 +209,11 @@ function requestDeletion(
   const keepVolumes = options.keepVolumes || undefined;
   const keepBackups = (options.keepBackups && hasBackups(kind.kind)) || undefined;
   const deleteBackups = (options.deleteBackups && kind.kind === 'MongoDB') || undefined;
-  return client.call(`DELETE ${object}`, { params, query: { keepVolumes, keepBackups, deleteBackups } });
+  const discardUndo = (options.yes && kind.kind === 'Restore') || undefined;
+  return client.call(`DELETE ${object}`, {
+    params,
+    query: { keepVolumes, keepBackups, deleteBackups, discardUndo },
+  });
 }
 
 async function awaitDeletion(

@@ -98,11 +98,12 @@ async function save(context: Context, edit: Edit): Promise<Result> {
     const plan = await context.client.call(`PUT ${edit.at.object}`, {
       params: edit.at.params,
       body: value,
-      query: { dryRun: 'plan' },
+      query: { dryRun: 'plan', ...confirming(value, edit.yes) },
     });
     for (const note of plan.warnings) inform(context, noteText(document, 'warning', note));
     if (!(await accepts(context, plan, edit.yes))) return 'refused';
-    return await replace(context, edit, value);
+    const isConfirmed = edit.yes || (plan.deletes !== undefined && context.io.ask !== null);
+    return await replace(context, edit, value, confirming(value, isConfirmed));
   } catch (error) {
     if (!isDocumentRefusal(error) || error.code === 'Conflict') throw error;
     await report(context, [reportOn(document, context.namespace, error)]);
@@ -110,18 +111,21 @@ async function save(context: Context, edit: Edit): Promise<Result> {
   }
 }
 
+type Confirmation = { readonly deleteBackups?: true };
+
+/** Only the routes of a MongoDB have the parameter. */
+const confirming = ({ kind }: { readonly kind?: unknown }, isConfirmed: boolean): Confirmation =>
+  isConfirmed && kind === 'MongoDB' ? { deleteBackups: true } : {};
+
 const identity = (document: Loose): string =>
   [document['kind'], textAt(document, 'metadata', 'namespace'), textAt(document, 'metadata', 'name')].join(
     '/',
   );
 
-/**
- * On a terminal, a change that interrupts something or would be blocked needs a confirmation. So does one that deletes
- * backups, except in a script, which needed no answer for that before 0.4.0.
- */
+/** A terminal is asked about a change that interrupts something, would be blocked or deletes backups. The server refuses a script the last. */
 async function accepts({ io, terminal }: Context, plan: PlanAnswer, yes: boolean): Promise<boolean> {
   const harmless =
-    (plan.deletes === undefined || !io.isInteractive()) &&
+    plan.deletes === undefined &&
     plan.refusals.length === 0 &&
     plan.steps.every(({ effect }) => effect === 'None');
   if (harmless || yes || io.ask === null) return true;
@@ -129,7 +133,12 @@ async function accepts({ io, terminal }: Context, plan: PlanAnswer, yes: boolean
   return io.ask('Apply this change?');
 }
 
-async function replace({ client }: Context, { at, base }: Edit, document: Loose): Promise<ApiObject> {
+async function replace(
+  { client }: Context,
+  { at, base }: Edit,
+  document: Loose,
+  query: Confirmation,
+): Promise<ApiObject> {
   for (let attempt = 1; ; attempt++) {
     const current = await client.call(`GET ${at.object}`, { params: at.params });
     if (!sameDocument(base, current))
@@ -141,7 +150,7 @@ async function replace({ client }: Context, { at, base }: Edit, document: Loose)
     const { resourceVersion } = current.metadata;
     const body = { ...document, metadata: { ...mapAt(document, 'metadata'), resourceVersion } };
     try {
-      return await client.call(`PUT ${at.object}`, { params: at.params, body });
+      return await client.call(`PUT ${at.object}`, { params: at.params, body, query });
     } catch (error) {
       if (attempt === WRITE_ATTEMPTS || !hasCode(error, 'Conflict')) throw error;
     }
@@ -163,10 +172,20 @@ export async function patch(
   if (problems.length > 0 || documents.length > 1 || !isMap(body))
     throw usage('the patch is not one JSON or YAML object', `for example: -p '{"spec":{"members":5}}'`);
   const { object, params } = locate(kind.plural, namespaceFor(context, kind), name);
-  const plan = await client.call(`PATCH ${object}`, { params, body, query: { dryRun: 'plan' } });
+  const plan = await client.call(`PATCH ${object}`, {
+    params,
+    body,
+    query: { dryRun: 'plan', ...confirming(kind, yes) },
+  });
   for (const { path, message } of plan.warnings) warn(context, `${path} ${message}`);
-  if (plan.deletes !== undefined && !yes)
+  if (plan.deletes !== undefined)
     await confirm(context, `change permanently deletes ${plan.deletes}`, 'add --yes');
   const what = `${kind.plural}/${name}`;
-  await printResult(context, await client.call(`PATCH ${object}`, { params, body }), `${what} patched`, what);
+  const query = confirming(kind, yes || plan.deletes !== undefined);
+  await printResult(
+    context,
+    await client.call(`PATCH ${object}`, { params, body, query }),
+    `${what} patched`,
+    what,
+  );
 }

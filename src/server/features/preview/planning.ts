@@ -24,6 +24,7 @@ import { asAdoptionWarning } from '../../objects/adoption.ts';
 import type { Applied } from '../../objects/objects.ts';
 import type { AdmittedOperation } from '../../objects/operationDocuments.ts';
 import { fcvWarnings } from '../../objects/rehearsals.ts';
+import { unconfirmed } from '../../objects/retention.ts';
 import { sceneOf } from '../../objects/scene.ts';
 import { differences } from '../../objects/specChanges.ts';
 import { adoptionPlanWarnings, certificateRefusals } from './adoption.ts';
@@ -64,7 +65,7 @@ export async function planDocument(
     // The defaults in the spec of a watched set do not describe it.
     changes:
       current === null || isWatched(current) !== isWatched(object) ? [] : changes.map(withoutUnusedPitr),
-    ...(applied.deletes && { deletes: applied.deletes }),
+    ...unconfirmed(applied.retention),
     warnings: [...applied.warnings, ...warnings],
     generation: { from, to },
     ...steps,

@@ -29,6 +29,7 @@ import {
   presentObject,
   presentTopology,
 } from '../../objects/present.ts';
+import { unconfirmed } from '../../objects/retention.ts';
 import { differences } from '../../objects/specChanges.ts';
 import { withPendingSecrets } from '../preview/pendingSecrets.ts';
 import { planDocument } from '../preview/planning.ts';
@@ -172,7 +173,12 @@ async function writeOrPlan<Response>(
   const mode = call.query('dryRun');
   const current = mode === 'plan' && key !== null ? await deps.store.get(key) : null;
   const beforeWrite = (change: Applied): void => noteChange(call, change);
-  const applied = await write({ by: call.identity, dryRun: mode !== undefined, beforeWrite });
+  const applied = await write({
+    by: call.identity,
+    dryRun: mode !== undefined,
+    deleteBackups: call.query('deleteBackups') === true,
+    beforeWrite,
+  });
   return mode === 'plan' ? planDocument(deps, applied, current) : respond(applied);
 }
 
@@ -233,6 +239,7 @@ export async function remove(
     keepVolumes: call.query('keepVolumes') === true,
     keepBackups: call.query('keepBackups') === true,
     deleteBackups: call.query('deleteBackups') === true,
+    discardUndo: call.query('discardUndo') === true,
     ifMatch: etag(call.header('if-match')),
     ...(call.identity === null ? {} : { by: call.identity.name }),
   });
@@ -277,7 +284,13 @@ export async function apply(
     applyDocument(deps, document, namespace, conditions);
   return writeOrPlan(deps, call, keyOf(document, namespace), write, (applied) => {
     noteChange(call, applied);
-    const { outcome, name, object, warnings, deletes } = applied;
-    return { outcome, name, objects: object === null ? [] : [presentObject(object)], warnings, deletes };
+    const { outcome, name, object, warnings, retention } = applied;
+    return {
+      outcome,
+      name,
+      objects: object === null ? [] : [presentObject(object)],
+      warnings,
+      ...unconfirmed(retention),
+    };
   });
 }

@@ -6,6 +6,7 @@ import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { listAll } from '../../../../engine/listAll.ts';
 import { eventOn, type ObjectKey } from '../../../../engine/store.ts';
 import type { SourceDocument } from '../../../../model/index.ts';
+import { CONFIRM_RETENTION_FIELD } from '../../../../model/kinds/retention.ts';
 import { textAt } from '../../../../model/schema/paths.ts';
 import type { ControlPlane } from '../../../../server/controlplane.ts';
 import type { RunningServer } from '../../../../server/start.ts';
@@ -117,10 +118,17 @@ async function applyFile(
   const { context, controlPlane, signal, dataDir } = files;
   const { documents: given, problems } = await readSources([file], () => []);
   const documents = inApplyOrder(files.adapt?.(given) ?? given, context.namespace);
+  const validated = await validateDocuments(context, documents);
   const reports = [
     ...syntaxReports(problems),
     ...ownRefusals(context, documents, secretFiles),
-    ...(await validateDocuments(context, documents)).reports,
+    ...validated.reports,
+    // A dry run only warns of a retention that is not confirmed.
+    ...validated.dryRuns.flatMap((result, index) =>
+      ('answer' in result ? result.answer.warnings : [])
+        .filter(({ path }) => path === CONFIRM_RETENTION_FIELD)
+        .map(({ path, message }) => refusal(context, documents[index]!, path, message)),
+    ),
     ...(problems.length > 0 ? [] : ((await files.check?.(documents)) ?? [])),
   ];
   if (reports.length > 0) return reports.map(reportText);
