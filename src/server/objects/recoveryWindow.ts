@@ -43,7 +43,9 @@ export async function windowProblems(
   ];
   for (const name of windowStorages(next.spec))
     if (await lacksPassword(deps, next.metadata.namespace, name)) messages.push(noPasswordText(name));
-  const withAdvice = isBackupsOnlySpec(next.spec) ? String : withoutWindowText;
+  // A backups-only adoption cannot use PBM.
+  const withAdvice = (message: string): string =>
+    isBackupsOnlySpec(next.spec) ? message : withoutWindowText(message);
   return messages.flatMap((message) =>
     message === null ? [] : { path: WINDOW_FIELD, message: withAdvice(message) },
   );

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type CliRig, makeCli, type Ran } from '../../../../test/support/cli/rig.ts';
 import { PBM_SCHEDULES } from '../../../../test/support/pbmSchedules.ts';
+import { objectDocument } from '../../../../test/support/server/records.ts';
 import { DAY, MINUTE } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { problemInfo } from '../../../model/kinds/problemTable.ts';
@@ -10,15 +11,9 @@ import { editable } from '../../../model/schema/editable.ts';
 import { changeObject } from '../../../server/objects/objects.ts';
 import { markBackupDefaults } from '../../../store/schema7/backupDefaults.ts';
 
-const documentOf = (kind: string, name: string, spec: object): object => ({
-  apiVersion: 'belay.dev/v1',
-  kind,
-  metadata: { name },
-  spec,
-});
 const DISK = { type: 'Filesystem', path: '/backups' };
-const PLAIN = documentOf('BackupStorage', 'disk', DISK);
-const ENCRYPTED = documentOf('BackupStorage', 'disk', {
+const PLAIN = objectDocument('BackupStorage', 'disk', DISK);
+const ENCRYPTED = objectDocument('BackupStorage', 'disk', {
   ...DISK,
   encryption: { passwordSecretKeyRef: { name: 'password' } },
 });
@@ -27,7 +22,7 @@ const NIGHTLY = { name: 'nightly', cron: '0 2 * * *' };
 const DUMP = { ...NIGHTLY, type: 'logical', keep: 7 };
 const PITR = { pitr: { enabled: true, oplogSpan: '10m' } };
 const shop = (backup = {}, members = 3): object =>
-  documentOf('MongoDB', 'shop', { type: 'ReplicaSet', members, backup: { storage: 'disk', ...backup } });
+  objectDocument('MongoDB', 'shop', { type: 'ReplicaSet', members, backup: { storage: 'disk', ...backup } });
 
 let cli: CliRig;
 const send = (command: string, ...documents: unknown[]): Promise<Ran> =>
