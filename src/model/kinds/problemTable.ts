@@ -110,7 +110,7 @@ const BLOCKS = group({ source: 'Blocked', category: 'Changes', severity: 'warnin
   CannotRemoveShard: 'Data cannot leave a shard.',
   ConfigurationConflict: 'Another tool changed the members during an adoption.',
   CredentialRepairRequired: 'The password of userAdmin was changed outside Belay.',
-  DataSourceUnavailable: 'A new database cannot read or restore its own latest data, or its volumes lack that data, so it does not start.',
+  DataSourceUnavailable: 'A new database does not start, because its storage has or may have data that it lacks.',
   DiskFull: 'A full disk holds up a member or a step.',
   ExposureUnavailable: 'A public route or horizon cannot be set up.',
   FcvTooOld: 'An upgrade needs a higher feature compatibility version.',
@@ -250,7 +250,7 @@ const OTHER_FAULTS = group({ source: 'List', category: 'Security', severity: 'wa
 
 // biome-ignore format: one row for each code
 const DATA_MISSING = group({ source: 'DataMissing', category: 'Backup', severity: 'critical', event: true, alert: 'DataMissing', delay: 0 }, {
-  StartedEmpty: 'The database started empty, although its earlier data is backed up.',
+  StartedEmpty: 'The database started empty, and its storage has shown earlier data since.',
   StartedOutdated: 'The members started from outdated data, and the storage has writes that they lack.',
   StartedFromOtherData: 'The database started from spec.dataSource, although its earlier data is backed up.',
 });
@@ -291,6 +291,7 @@ const WARNINGS = {
     UnencryptedByOldDefault: ['spec.backup is from before 0.8.0, and writes unencrypted backups or oplog slices.', { alert: 'UnsafeSetting', delay: 0 }],
     BackupsUnencrypted: 'Some backups are not encrypted, although their storage has a password.',
     StorageKeysExposed: ["PBM has stored a storage's S3 keys in the database, and they have not changed since.", { category: 'Security', alert: 'UnsafeSetting', delay: 0 }],
+    UnencryptedClonesAllowed: ['A storage lets a database without encryption at rest restore the logical backups of one that has it.', { category: 'Security', alert: 'UnsafeSetting', delay: 0 }],
     PbmUnconfined: 'A host cannot confine pbm-agent to the directories of its database.',
     PbmReleaseFlawed: 'The PBM release in use has a known defect.',
     LogicalBackupsWillFail: 'After the FCV is raised to 9.0, logical backups with time series collections cannot be restored.',

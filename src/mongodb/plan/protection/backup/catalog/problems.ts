@@ -37,6 +37,7 @@ import { overdueForProofs } from './retention.ts';
 import { nextRenewal, renewalReason } from './schedules.ts';
 import { suspectProblems } from './suspects.ts';
 import { storageSearchWarnings } from './uncatalogued.ts';
+import { unencryptedCloneProblems } from './unencryptedClones.ts';
 
 type BackupType = BackupRequest['spec']['type'];
 
@@ -53,6 +54,7 @@ export const catalogProblems = (input: PlannerInput, isRunning: boolean): readon
     : []),
   ...suspectProblems(goodBackups(input)),
   ...missingDataProblems(input),
+  ...unencryptedCloneProblems(input),
   ...searchWarnings(input),
   ...comparisonWarnings(input),
   ...problemsOfEach(input, keptOplog),
