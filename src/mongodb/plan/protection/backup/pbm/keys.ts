@@ -80,11 +80,12 @@ export function keyFileWait(input: PlannerInput, name: string): ProblemDraft | n
 export function updateKeyFile(input: PlannerInput): State {
   const { state, desired, observed } = input;
   const { keyFile, withoutPbm } = backupState(state);
+  const { active, hold } = state.restore ?? {};
   // Adding or removing the file restarts pbm-agent.
-  if (state.restore?.active?.stage === 'restoreData' || state.restore?.hold?.physical) return state;
+  if (active ? active.stage === 'restoreData' : hold?.physical) return state;
   const none = keyFile === undefined ? state : withBackup(state, { keyFile: undefined });
   if (withoutPbm !== undefined || hostWithoutKeyFile(input) !== undefined) return none;
-  const source = restoreStopsBackups(state) ? state.restore?.active?.source : undefined;
+  const source = restoreStopsBackups(state) ? active?.source : undefined;
   const restored =
     source && source.snapshot === undefined
       ? { ...source, access: observed.backup?.sourceAccess }
