@@ -12,6 +12,7 @@ const LIMITATIONS = {
   /** Includes removing a profile without ending the restorable range. */
   pbmKeyFile: "keep a storage's keys out of PBM's configuration",
   blockReads: 'refuse reads during a logical restore',
+  passwordTrials: "try a storage's new password",
 } as const;
 
 export type Feature = keyof typeof LIMITATIONS;

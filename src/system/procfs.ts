@@ -32,17 +32,6 @@ export function identify(pid: number): ProcessIdentity | null {
   return { pid, startTicks: fields[19] ?? '', bootId: bootId() };
 }
 
-/**
- * Whether an interactive shell runs this process as its foreground job. Such a shell gives each job a process group of
- * its own. A command under `ssh -t` or `docker run -t` also has a terminal, but stays in the group of the session leader.
- */
-export function isForegroundJob(): boolean | null {
-  const stat = readKernelFile('/proc/self/stat');
-  if (stat === null) return null;
-  const [, , group, session, , foregroundGroup] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return group === foregroundGroup && group !== session;
-}
-
 function parentOf(pid: number): number {
   const stat = readKernelFile(`/proc/${pid}/stat`) ?? '';
   return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1] ?? 0);

@@ -1,7 +1,6 @@
 import { Writable } from 'node:stream';
 import { setTimeout as after } from 'node:timers/promises';
 import { usage } from '../../base/error.ts';
-import { isForegroundJob } from '../../system/procfs.ts';
 
 /** The CLI's I/O. Tests replace it to run subcommands in process. */
 export interface Io {
@@ -16,8 +15,6 @@ export interface Io {
   readonly stdin: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /** Asks for confirmation. Null if standard input is not a terminal. */
   readonly ask: ((question: string) => Promise<boolean>) | null;
-  /** Whether a person would see a question. Check it before a question that a script may skip, because scripts can have a terminal too. */
-  readonly isInteractive: () => boolean;
   /** Asks for a line of text. Absent if standard input is not a terminal. */
   readonly prompt?: (question: string, hidden?: boolean) => Promise<string>;
   /** Returns a signal that Ctrl-C aborts. Before the first call, Ctrl-C ends the process. */
@@ -54,7 +51,6 @@ export function realIo(): Io {
     rows: stderr.rows ?? 24,
     stdin: () => stdin,
     ask: stdin.isTTY === true ? askOnTerminal : null,
-    isInteractive: () => stdin.isTTY === true && stderr.isTTY === true && isForegroundJob() !== false,
     ...(stdin.isTTY === true && { prompt }),
     interrupted,
     interruptedAgain,

@@ -357,6 +357,21 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
   await expect
     .poll(async () => (await orders.status()).conditions, { timeout: PATIENCE })
     .toContainEqual(expect.objectContaining({ type: 'BackupReady', status: 'True' }));
+
+  await page.goto('/databases/default/orders/configuration');
+  await page.getByLabel('Recovery window').fill('7d');
+  await page.getByLabel('Type orders to confirm').waitFor();
+  await expect
+    .poll(async () => {
+      // A new plan empties the confirmation.
+      await page.getByLabel('Type orders to confirm').fill('orders');
+      return button('Apply plan').isEnabled();
+    })
+    .toBe(true);
+  await button('Apply plan').click();
+  await expect
+    .poll(async () => (await stack.object('mongodb', 'orders'))?.spec, { timeout: PATIENCE })
+    .toMatchObject({ backup: { recoveryWindow: '7d' } });
 });
 
 test('the commands for a forced lock, a new host and a remedy work as copied', {

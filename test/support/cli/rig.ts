@@ -17,8 +17,6 @@ export interface RunOptions {
   /** Both outputs are terminals. */
   readonly tty?: boolean;
   readonly ask?: (question: string) => Promise<boolean>;
-  /** With `ask`: a script that has a terminal on standard input. */
-  readonly script?: boolean;
   readonly prompt?: Io['prompt'];
   readonly signal?: AbortSignal;
   /** A second Ctrl-C. */
@@ -32,18 +30,17 @@ export interface RunOptions {
 }
 
 /** Runs one command line with only the given environment and input. */
-export async function belay(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
-  let out = '';
-  let err = '';
+/** Collects the output in `output`. */
+export function scriptedIo(options: RunOptions = {}, output = { out: '', err: '' }): Io {
   const never = new AbortController().signal;
-  const io: Io = {
+  return {
     env: options.env ?? {},
     out: (text) => {
-      out += text;
+      output.out += text;
       options.onText?.(text);
     },
     err: (text) => {
-      err += text;
+      output.err += text;
       options.onText?.(text);
     },
     outIsTty: options.tty === true,
@@ -52,7 +49,6 @@ export async function belay(args: readonly string[], options: RunOptions = {}): 
     rows: 40,
     stdin: () => (typeof options.stdin === 'string' ? [Buffer.from(options.stdin)] : (options.stdin ?? [])),
     ask: options.ask ?? null,
-    isInteractive: () => options.ask !== undefined && options.script !== true,
     ...(options.prompt && { prompt: options.prompt }),
     interrupted: () => options.signal ?? never,
     interruptedAgain: () => options.insist ?? never,
@@ -60,8 +56,12 @@ export async function belay(args: readonly string[], options: RunOptions = {}): 
     now: options.now ?? (() => Date.now()),
     fetch: options.fetch ?? ((...given) => fetch(...given)),
   };
-  const code = await run(args, io);
-  return { code, out, err };
+}
+
+export async function belay(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
+  const output = { out: '', err: '' };
+  const code = await run(args, scriptedIo(options, output));
+  return { code, ...output };
 }
 
 export interface CliRig {

@@ -13,6 +13,7 @@ import { UserIndex, UserSecrets } from '../../../src/mongodb/effects/changes/use
 import { BACKUP_FINALIZER, databaseCaSecrets } from '../../../src/mongodb/effects/core/names.ts';
 import { Storages } from '../../../src/mongodb/effects/protection/backup/storage/storages.ts';
 import { desiredFrom } from '../../../src/mongodb/plan/spec/desired.ts';
+import { FEATURES } from '../../../src/protocol/features.ts';
 import { storageLocation } from '../../../src/protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../../src/protocol/storageCommands.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';
@@ -112,7 +113,9 @@ export async function makeRecords() {
       .map((directory) => ({ prefix: directory.slice(location.length + 1), backups: [backup], ranges: [] }));
     return { ok: true, found, ...(record && { record }) };
   };
-  const hosts = deps.agents.hosts();
+  const hosts = deps.agents
+    .hosts()
+    .map((host) => ({ ...host, facts: { ...host.facts, features: [...FEATURES] } }));
   Object.assign(deps.agents, {
     storage,
     hosts: () => hosts,

@@ -11,6 +11,7 @@ import type { Store } from '../../../../../engine/store.ts';
 import type { BackupStorage } from '../../../../../model/index.ts';
 import { CAPABILITIES } from '../../../../../model/kinds/platforms.ts';
 import { noPasswordText } from '../../../../../model/kinds/snapshotRules.ts';
+import { lacks } from '../../../../../protocol/features.ts';
 import type { SnapshotRepository } from '../../../../../protocol/snapshot.ts';
 import { type StorageTarget, storageLocation } from '../../../../../protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
@@ -128,6 +129,7 @@ export const onHost = (host: string, message: string): string => `on host ${host
 function noHostText(command: StorageCommand, preferred: readonly string[]): string {
   const { storage } = command;
   const text = 'no host that can reach the storage is connected';
+  if (command.kind === 'tryPassword') return `${text}, or its agent is older than 0.8.0`;
   const hosts = [...new Set(preferred)].filter((name) => !isDedicatedHost(name)).slice(0, 5);
   return storage.type === 'filesystem' && hosts.length > 0
     ? `${text}; start the agent on ${hosts.join(' or ')}, or declare the hosts that will not return lost`
@@ -276,6 +278,7 @@ export class Storages {
     const usable = (hosts: readonly HostReport[]): readonly string[] =>
       hosts
         .filter(({ connected, facts }) => connected && !facts.simulated && !excluded.includes(facts.name))
+        .filter(({ facts }) => command.kind !== 'tryPassword' || !lacks(facts, 'passwordTrials'))
         .map(({ facts }) => facts.name);
     const own = usable([...new Set(preferred)].flatMap((name) => this.#agents.host(name) ?? []));
     if (own.length > 0 || (storage.type === 'filesystem' && (await this.#anyMayReturn(preferred))))
