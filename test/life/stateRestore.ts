@@ -28,6 +28,6 @@ export async function restoreState(scenario: Scenario): Promise<void> {
     stack.run('state', 'restore', 'latest', '-f', storageFile, '--data', `${stack.dir}/server`, '--replace'),
   );
   for (const { document } of [other, shop])
-    await site.belayWith(JSON.stringify(document), 'apply', '-f', '-');
+    await site.belayWith(JSON.stringify(document), 'apply', '-f', '-', '--yes');
   await untilReady(scenario, shop);
 }

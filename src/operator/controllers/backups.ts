@@ -368,7 +368,7 @@ export async function finalizeJob(scope: Scope): Promise<void> {
       const until = hasStatus(error, 409) && textAt((await getJob(project, resource))?.status, 'undoUntil');
       if (!until) throw error;
       // A prune of GitOps deletes a Restore as soon as it leaves the repository.
-      const message = `The replaced data stays until ${until}, for a Restore with undo: ${remoteName(resource)}`;
+      const message = `The replaced data stays until ${until}, for a Restore with undo: ${remoteName(resource)}. To release it sooner, delete that restore with Belay's command line`;
       return scope.event('Normal', 'InUse', message);
     }
     if ((await getJob(project, resource)) !== undefined)

@@ -38,7 +38,7 @@ import {
   restoreSettingsWarnings,
 } from './restores.ts';
 import { withRestoreTarget } from './restoreTarget.ts';
-import { type RetentionChange, retentionChange } from './retention.ts';
+import { type RetentionChange, refuseUnconfirmed, retentionChange } from './retention.ts';
 import { applySecret, type Outcome } from './secretDocuments.ts';
 import { recordSpecChange } from './specChanges.ts';
 import { approvalOnApply } from './storageApproval.ts';
@@ -258,13 +258,7 @@ async function applyOver(
   ];
   const result = { ...expected, warnings, ...(retention && { retention }) };
   if (conditions.dryRun) return result;
-  if (retention?.isConfirmed === false)
-    throw invalid(document, [
-      {
-        ...retention.finding,
-        message: `${retention.finding.message}, or add --yes (deleteBackups=true in the API)`,
-      },
-    ]);
+  refuseUnconfirmed(document, retention);
   conditions.beforeWrite?.({ ...result, ...(current && { previous: current }) });
   try {
     return { ...result, ...(await write(deps, noted, current, conditions.manager)) };

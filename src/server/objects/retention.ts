@@ -8,6 +8,7 @@ import { retentionLoss } from '../../mongodb/plan/preview/retention.ts';
 import { backupsOf, wasCompleted } from '../../mongodb/plan/protection/backup/catalog/backups.ts';
 import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
+import { invalid } from './admission.ts';
 import { sceneOf } from './scene.ts';
 
 export interface RetentionChange {
@@ -21,6 +22,12 @@ export interface RetentionChange {
 /** The field `deletes` of a response, for which clients ask their user. */
 export const unconfirmed = (change: RetentionChange | undefined): { readonly deletes?: string } =>
   change?.isConfirmed === false ? { deletes: change.deletes } : {};
+
+export function refuseUnconfirmed(document: unknown, change: RetentionChange | undefined): void {
+  if (change?.isConfirmed !== false) return;
+  const { path, message } = change.finding;
+  throw invalid(document, [{ path, message: `${message}, or add --yes (deleteBackups=true in the API)` }]);
+}
 
 /** Undefined if replacing `current` with `next` deletes nothing. */
 export async function retentionChange(

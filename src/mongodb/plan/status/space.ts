@@ -61,7 +61,7 @@ export const isShortOfInodes = ({ facts }: MemberView): boolean =>
   facts?.limits?.some(({ name }) => name === 'Inodes') === true;
 
 /** A remedy for each restore whose previous data is still on the member's volume. */
-export function deleteKeptData({ state }: PlannerInput, member: string): readonly Remedy[] {
+export function deleteKeptData({ state, desired }: PlannerInput, member: string): readonly Remedy[] {
   const directories = (state.restore?.kept ?? []).filter(
     ({ expired, directories }) =>
       !expired && directories?.members.some(({ name, hasData }) => name === member && hasData),
@@ -69,10 +69,11 @@ export function deleteKeptData({ state }: PlannerInput, member: string): readonl
   const collections = (state.replacedCollections ?? []).filter(
     ({ dropAt, doubtful }) => dropAt === undefined && !doubtful,
   );
+  const annotated = desired.kubernetes ? ', with the annotation belay.dev/delete-files=true,' : '';
   return [...directories, ...collections].map(({ name }) => ({
     action: 'DeleteRestore',
     restore: name,
-    description: `if restore ${name} will not be undone, delete its Restore to release the previous data`,
+    description: `if restore ${name} will not be undone, delete its Restore${annotated} to release the previous data`,
   }));
 }
 
