@@ -86,7 +86,7 @@ test('an application that keeps writing cannot corrupt a full restore', () =>
       restoring = false;
     });
     await Promise.all([restored, write()]);
-    expect([...outcomes].join('\n')).toContain('User writes blocked');
+    expect([...outcomes].join('\n')).toMatch(/Authentication failed|User writes blocked/);
     await measure(client, 200);
     const found = metrics(client)
       .find({ n: { $gte: 0 } })

@@ -1,5 +1,4 @@
 /** The effects of the stages that only PBM's restores run. */
-import { splitNamespace } from '../../../../../collections/namespace.ts';
 import { SYSTEM_USERNAMES } from '../../../../../model/kinds/user.ts';
 import type { BackupJob } from '../../../../../protocol/backups.ts';
 import { oldestVersion } from '../../../../plan/changes/users/users.ts';
@@ -47,7 +46,7 @@ const ownUsers = ({ state }: Work, restore: ActiveRestore): readonly string[] =>
 
 /** A restore of collections also blocks the reads of their databases. */
 const blockWrites = stage(async (work, via, restore) => {
-  const databases = restore.namespaces.map((name) => splitNamespace(name)[0]);
+  const databases = restore.namespaces.map((name) => name.slice(0, name.indexOf('.')));
   const blocksReads = databases.length > 0 && unblockedReadsWarning(inputOf(work)) === null;
   const reads = blocksReads && { reads: { databases, except: ownUsers(work, restore) } };
   const effect = await commandAs(work, via, 'backup', { kind: 'setWriteBlock', blocked: true, ...reads });
