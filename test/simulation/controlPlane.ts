@@ -115,6 +115,8 @@ export class ControlPlane {
     const gate = new MaintenanceService({ store, clock, log, source });
     this.gate = gate;
     const provider = addProvider({
+      // The simulated storage has no earlier database.
+      findOwnData: async () => null,
       engine,
       store,
       secrets,
