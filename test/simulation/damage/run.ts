@@ -156,14 +156,14 @@ class DamageRun {
     this.#uid = this.#database.metadata.uid;
     await this.#wait(5 * MINUTE, () => this.#status?.phase === 'Ready');
     await this.#wait(15 * SECOND);
-    await user.request('Backup');
+    await user.request('Backup', { type: 'logical' });
     await this.#wait(5 * MINUTE, () => this.#status?.backup?.lastSuccessful?.name === 'backup-0');
     if (this.#backedUp().length === 0) this.#fail('SETUP', 'no backup holds a write');
     await this.#wait(15 * SECOND);
     const config = { additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 200 } } };
     if (during === 'rollout')
       await user.change('MongoDB', DATABASE, sharded ? { shard: config, configSrv: config } : config);
-    if (during === 'backup') await user.request('Backup');
+    if (during === 'backup') await user.request('Backup', { type: 'logical' });
     if (during === 'restore') await user.request('Restore', { backup: 'backup-0' });
     const length = {
       idle: 10 * SECOND,
