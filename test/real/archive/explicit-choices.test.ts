@@ -64,6 +64,7 @@ test('a wrong password is refused, also while the storage is gone, and the right
 });
 
 test('a new password is accepted once the repository and the archive have it', async () => {
+  await db.change(policy({ enabled: false }));
   writeFileSync(`${stack.dir}/new-password`, 'new');
   const addKey = ['key', 'add', '--retry-lock', '1m', '--new-password-file', `${stack.dir}/new-password`];
   await ownRestic(stack, { type: 'filesystem', path: directory }, addKey);
@@ -73,6 +74,9 @@ test('a new password is accepted once the repository and the archive have it', a
     writeFileSync(file, await encryptWithPassword('new', identity ?? ''));
   }
   await applyPassword(stack, 'new');
+  await db.change(policy());
+  await new Backups(db).untilArchived();
+  expect((await new Backups(db).finished(first)).rangeEndReason).toBeUndefined();
   await new Backups(db).take('kept', { ...SNAPSHOT, expireAfter: '365d' });
 });
 
