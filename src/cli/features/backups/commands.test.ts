@@ -359,7 +359,7 @@ test('restore find shows each result once while it reads, and lists the newest f
     return run(`restore find orders${words}`, {
       fetch: async (url, init) =>
         String(url).includes('destructive-writes')
-          ? Response.json({ ...report(), omitted: 0, warnings: [] })
+          ? Response.json({ ...report(), runs: [], omitted: 0, warnings: [] })
           : fetch(url, init),
     });
   };
@@ -380,7 +380,16 @@ test.each([
   async (namespace, ...names) => {
     const time = '2026-11-29T10:00:00Z';
     const items = [{ kind: 'dropDatabase', namespace, count: 1, position: '5:1', backup: 'base', time }];
-    const report = { since: time, until: time, done: true, percent: 100, items, omitted: 0, warnings: [] };
+    const report = {
+      since: time,
+      until: time,
+      done: true,
+      percent: 100,
+      items,
+      runs: [],
+      omitted: 0,
+      warnings: [],
+    };
     const { out } = await run('restore find orders', {
       fetch: async (url, init) =>
         String(url).includes('destructive-writes') ? Response.json(report) : fetch(url, init),
@@ -438,7 +447,7 @@ test.each([
   ['deleted', false],
 ])('an empty result of restore find %s advises another search: %s', async (words, advised) => {
   const [since, until] = ['2026-11-29T09:00:00Z', '2026-11-29T10:00:00Z'];
-  const report = { since, until, done: true, percent: 100, items: [], omitted: 0, warnings: [] };
+  const report = { since, until, done: true, percent: 100, items: [], runs: [], omitted: 0, warnings: [] };
   const { out } = await run(`restore find ${words}`, {
     fetch: async (url, init) =>
       String(url).includes('destructive-writes') ? Response.json(report) : fetch(url, init),
