@@ -40,8 +40,11 @@ async function reconciled(): Promise<StoredObject<'MongoDB'>['status']> {
   return (await stored()).status;
 }
 
+/** The fixture's databases all share one CA. */
 const unsafeSettings = async (): Promise<readonly StatusProblem[]> =>
-  (await reconciled())?.problems?.filter(({ code }) => problemInfo(code)?.alert === 'UnsafeSetting') ?? [];
+  (await reconciled())?.problems?.filter(
+    ({ code }) => problemInfo(code)?.alert === 'UnsafeSetting' && code !== 'SharedCa',
+  ) ?? [];
 
 beforeEach(async () => {
   cli = await makeCli();
