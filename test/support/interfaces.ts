@@ -84,7 +84,7 @@ async function served(executable: string): Promise<{ openApi: unknown; metrics: 
 }
 
 /** The metrics of the control plane and, since 0.2.0, of the databases. */
-export async function scrape({ server }: Stack): Promise<string> {
+async function scrape({ server }: Stack): Promise<string> {
   let text = '';
   for (const route of ['/metrics', '/api/v1/metrics']) {
     const response = await fetch(server.url + route, {
