@@ -50,7 +50,7 @@ isolated('upgrading the agents on Zerops', import.meta.filename, () => {
     const versions = async (): Promise<string> => {
       const { items } = await stack.server.api.request<{ items: { status?: { agentVersion?: string } }[] }>(
         'GET',
-        'hosts',
+        '/api/v1/hosts',
       );
       return items.map(({ status }) => status?.agentVersion).join();
     };
