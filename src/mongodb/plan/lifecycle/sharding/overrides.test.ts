@@ -36,7 +36,7 @@ const goal = (spec: Loose): Goal => goalOf(initialState(desired(spec)), desired(
 
 test('only an override of options or resources changes a configuration hash, and only for its shard', () => {
   const released =
-    '{"config":{"setParameter":{"authenticationMechanisms":"SCRAM-SHA-256"}},"cpus":null,"domains":[],"memoryBytes":null,"tlsMode":"requireTLS"}';
+    '{"config":{"setParameter":{"authenticationMechanisms":["SCRAM-SHA-256"]}},"cpus":null,"domains":[],"memoryBytes":null,"tlsMode":"requireTLS"}';
   const roles = { configServer: released, shardServer: released, router: `${released} ` };
   expect(goal({})).toStrictEqual({ tlsMode: 'requireTLS', hash: released, roles });
   expect(goal(override({ members: 5, memberConfig: [{ priority: 2 }] }))).toStrictEqual(goal({}));
