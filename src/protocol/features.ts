@@ -24,21 +24,6 @@ type Report = Pick<HostFacts | MemberFacts, 'features'> | null | undefined;
 export const lacks = (report: Report, feature: Feature): boolean =>
   report != null && !report.features.includes(feature);
 
-/** Says what the agent on a host cannot do without the feature. */
-export const limitation = (host: string | null, feature: Feature): string =>
-  `the agent on ${host} cannot ${LIMITATIONS[feature]}`;
-
-/** The limitation, followed by what the user can do about it. */
+/** Says what the agent on a host cannot do without the feature, and what the user can do about it. */
 export const upgradeAdvice = (host: string | null, feature: Feature): string =>
-  `${limitation(host, feature)}; upgrade it`;
-
-interface ReportingMember {
-  readonly member: { readonly host: string | null };
-  readonly facts: MemberFacts | null;
-}
-
-/** The advice for the first of the members whose agent lacks the feature, or null if there is none. */
-export function missingFeature(members: readonly ReportingMember[], feature: Feature): string | null {
-  const outdated = members.find(({ facts }) => lacks(facts, feature));
-  return outdated === undefined ? null : upgradeAdvice(outdated.member.host, feature);
-}
+  `the agent on ${host} cannot ${LIMITATIONS[feature]}; upgrade it`;

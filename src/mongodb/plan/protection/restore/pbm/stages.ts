@@ -1,7 +1,7 @@
 /** What the stages of PBM's restores do. */
 import { MINUTE, SECOND } from '../../../../../base/units.ts';
 import type { ReplSetConfig } from '../../../../../protocol/facts.ts';
-import { missingFeature } from '../../../../../protocol/features.ts';
+import { lacks, upgradeAdvice } from '../../../../../protocol/features.ts';
 import { awaitsClone, inPhysicalRestore } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { configRowOf, initiated, type MemberView, stateOf } from '../../../core/interpret.ts';
@@ -59,8 +59,9 @@ const keepSettings = (input: PlannerInput, restore: ActiveRestore): State =>
 
 /** Null if every agent can keep applications from reading incomplete data, and can admit them again. */
 export function unblockedReadsWarning({ all }: PlannerInput): string | null {
-  const outdated = missingFeature(all, 'blockReads');
-  return outdated && `applications could read incomplete data during the restore, because ${outdated}`;
+  const outdated = all.find(({ facts }) => lacks(facts, 'blockReads'));
+  if (outdated === undefined) return null;
+  return `applications could read incomplete data during the restore, because ${upgradeAdvice(outdated.member.host, 'blockReads')}`;
 }
 
 export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
