@@ -1,5 +1,6 @@
 /** The stages that a restore would go through if it began now and succeeded. */
 
+import type { PlannedSteps } from '../../../api/preview.ts';
 import { periodAround } from '../../../base/uncertainTimes.ts';
 import { type Bytes, formatDuration, SECOND } from '../../../base/units.ts';
 import type { StepOf } from '../core/decisions.ts';
@@ -8,6 +9,7 @@ import { NO_IMPACT } from '../core/stepDefinition.ts';
 import { backupsOf } from '../protection/backup/catalog/backups.ts';
 import { proofWarnings } from '../protection/backup/catalog/proofs.ts';
 import { suspectWarnings } from '../protection/backup/catalog/suspects.ts';
+import { awaitsSearch } from '../protection/recovery/ownData.ts';
 import { unprotectedWarning } from '../protection/restore/contents.ts';
 import { undoObstacles } from '../protection/restore/kept.ts';
 import { awaitsResume, hasPrimaries } from '../protection/restore/members.ts';
@@ -72,7 +74,7 @@ export function previewRestore(
   }));
 }
 
-export const canBeUndone = (input: PlannerInput, { keeps, previousData }: AcceptedRestore): boolean =>
+const canBeUndone = (input: PlannerInput, { keeps, previousData }: AcceptedRestore): boolean =>
   previousData !== 'Discard' &&
   (keeps === 'backup' || (keeps === 'directories' && undoObstacles(input).noCopyOf === undefined));
 
@@ -86,7 +88,7 @@ function describeKept(input: PlannerInput, request: AcceptedRestore): string {
 }
 
 /** The object of "destroys" in a plan and in a confirmation. */
-export function describeLoss(input: PlannerInput, request: AcceptedRestore): string {
+function describeLoss(input: PlannerInput, request: AcceptedRestore): string {
   const { state, desired, now, all } = input;
   const { source, time, increment, namespaces } = request;
   const undone = keptFor(state, request.undo);
@@ -120,6 +122,15 @@ export function describeLoss(input: PlannerInput, request: AcceptedRestore): str
   );
   return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}${reset}${warnings.join('')}`;
 }
+
+/** A database that waits for a choice has no data to lose, except on Kubernetes, where its claims may have been kept. */
+export const previewRestoreLoss = (
+  input: PlannerInput,
+  request: AcceptedRestore,
+): Pick<PlannedSteps, 'destroys' | 'undoable'> =>
+  awaitsSearch(input) && !input.observed.capabilities.externalRuntimes
+    ? {}
+    : { destroys: describeLoss(input, request), undoable: canBeUndone(input, request) };
 
 const impactOf = (impact: string | null | undefined): Pick<PreviewStep, 'impact' | 'effect'> =>
   impact ? { impact, effect: 'Other' } : NO_IMPACT;

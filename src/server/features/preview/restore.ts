@@ -9,7 +9,7 @@ import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalo
 import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
 import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
-import { canBeUndone, describeLoss, previewRestore } from '../../../mongodb/plan/preview/restore.ts';
+import { previewRestore, previewRestoreLoss } from '../../../mongodb/plan/preview/restore.ts';
 import { chooseMember, sourceOf } from '../../../mongodb/plan/protection/collectionRestore/checks.ts';
 import {
   previewCollection,
@@ -111,8 +111,7 @@ export async function planRestore(
   const replayBytes = await measureOplog(deps, cluster, request).catch(() => undefined);
   const disruptions = locks.map((lock) => ({ ...lock, step: 1 }));
   return {
-    destroys: describeLoss(scene, request),
-    undoable: canBeUndone(scene, request),
+    ...previewRestoreLoss(scene, request),
     steps: previewRestore(scene, request, backup?.status?.destination ?? '', replayBytes),
     refusals: [],
     waits: [

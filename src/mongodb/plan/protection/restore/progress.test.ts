@@ -6,7 +6,7 @@ import { MINUTE } from '../../../../base/units.ts';
 import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
 import { withFailure, withMember, withReplicaSet } from '../../core/state.ts';
 import { preview } from '../../preview/preview.ts';
-import { describeLoss } from '../../preview/restore.ts';
+import { previewRestoreLoss } from '../../preview/restore.ts';
 import { status } from '../../status/status.ts';
 import { restoreObstacle } from './queue.ts';
 import { newRestore, withRestore } from './state.ts';
@@ -27,6 +27,15 @@ test('a restore succeeds with a warning if the default concerns cannot be set', 
   });
 });
 
+test('a restore into a database that waits for its earlier data destroys nothing, unless it may have kept claims', () => {
+  const scene = new BackupFixture().scene();
+  const waiting = { ...scene, state: { ...scene.state, searchesOwnData: true as const } };
+  expect(previewRestoreLoss(waiting, REQUEST)).toEqual({});
+  const capabilities = { ...scene.observed.capabilities, externalRuntimes: true };
+  const inPods = { ...waiting, observed: { ...scene.observed, capabilities } };
+  expect(previewRestoreLoss(inPods, REQUEST).destroys).toContain('all databases');
+});
+
 test.each([[null], [0], [2]])(
   'a restore warns about unsaved oplog only if the primary has just died: %s',
   (dead) => {
@@ -41,7 +50,7 @@ test.each([[null], [0], [2]])(
         .scene()
         .observed.members.map((m, i) => (i === dead ? { ...m, connected: false, facts: null } : m)),
     };
-    expect(describeLoss(f.scene(), REQUEST).includes('saved oplog')).toBe(dead === 0);
+    expect(previewRestoreLoss(f.scene(), REQUEST).destroys?.includes('saved oplog')).toBe(dead === 0);
     f.state = withRestore(f.state, { active: newRestore(REQUEST, f.now) });
     expect(f.scene().state.restore?.active?.warnings ?? []).toHaveLength(dead === 0 ? 1 : 0);
   },
