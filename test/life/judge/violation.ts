@@ -7,6 +7,7 @@ export type PromiseName =
   | 'Recovers'
   | 'Healthy or told'
   | 'Safe remedies'
+  | 'Safe defaults'
   | 'Quiet'
   | 'Owner in charge';
 
