@@ -38,7 +38,9 @@ export const plan = named('Plan', {
   kind: text,
   namespace: text,
   name: text,
-  about: text.exactOptional().describe('For an operation: its type and target.'),
+  about: text
+    .exactOptional()
+    .describe('For an operation, its type and target. For a Secret that exists, its name.'),
   generation: object({ from: integer.nullable(), to: integer.nullable() }),
   destroys: text.exactOptional().describe('The data that a restore destroys.'),
   undoable: flag.exactOptional().describe('The restore keeps that data for an undo.'),

@@ -49,6 +49,8 @@ const DENIED: readonly unknown[] = [401, 403, 'EACCES', 'EPERM', 'EROFS'];
 const REDIRECTED: readonly unknown[] = [301, 307, 400];
 const UNREACHABLE: readonly unknown[] = ['ENOTFOUND', 'ECONNREFUSED', 'EHOSTUNREACH', 'EPROTO'];
 const UNTRUSTED = /CERT|UNABLE_TO_VERIFY/;
+/** Node appends this to a certificate error, but users do not start Node themselves. */
+const NODE_ADVICE = /; if the root CA is installed locally.*/;
 
 function s3Advice(
   { region, endpointUrl, forcePathStyle, credentials, asOf }: Extract<StorageTarget, { type: 's3' }>,
@@ -118,7 +120,8 @@ export function storageFailure(storage: StorageTarget, thrown: unknown): Storage
     return { ok: false, code: 'StorageUnavailable', hanging: true, message: hanging.message };
   const { name, message, code, $metadata } = error;
   const status = $metadata?.httpStatusCode;
-  const reason = status === undefined ? message || code : `${name} (HTTP ${status}): ${message}`;
+  const reason =
+    status === undefined ? message?.replace(NODE_ADVICE, '') || code : `${name} (HTTP ${status}): ${message}`;
   const text = [storageLocation(storage), failed?.message, reason].filter(Boolean).join(': ');
   const advice = adviceFor(storage, error, failed?.operation);
   return {

@@ -14,7 +14,7 @@ export const OLD_DEFAULTS: Readonly<Record<string, string>> = { [OLD_DEFAULTS_AN
 
 /** Ends each refusal of a window. */
 export const withoutWindowText = (refusal: string): string =>
-  `${refusal}; or, for backups that are not encrypted, omit recoveryWindow and add a schedule with type: logical`;
+  `${refusal}; or, for backups that are not encrypted, add a schedule with type: logical, and set no recoveryWindow`;
 
 export const hasOldDefaults = (object: unknown): boolean =>
   textAt(object, 'metadata', 'annotations', OLD_DEFAULTS_ANNOTATION) === 'true';

@@ -34,7 +34,7 @@ const inSameNamespace = (a: unknown, b: unknown, byDefault: string): boolean =>
 const hasKey = (secret: unknown, key: string): boolean =>
   ['data', 'stringData'].some((field) => Object.hasOwn(mapAt(secret, field), key));
 
-/** The password of a storage, the storages of a database with a recovery window, or the database of a Backup. Admission looks at them. */
+/** The Secrets of a storage, the storages of a database with a recovery window, or the database of a Backup. Admission or a check needs them. */
 function prerequisitesOf(
   { value }: SourceDocument,
   documents: readonly SourceDocument[],
@@ -47,7 +47,10 @@ function prerequisitesOf(
     );
   const [kind, spec] = [textAt(value, 'kind'), mapAt(withBackupDefaults(mapAt(value)), 'spec')];
   if (kind === 'BackupStorage')
-    return named('Secret', textAt(spec, 'encryption', 'passwordSecretKeyRef', 'name'));
+    return [
+      ...named('Secret', textAt(spec, 'credentialsSecretRef', 'name')),
+      ...named('Secret', textAt(spec, 'encryption', 'passwordSecretKeyRef', 'name')),
+    ];
   if (kind === 'MongoDB') return windowStorages(spec).flatMap((name) => named('BackupStorage', name));
   return kind === 'Backup' ? named('MongoDB', textAt(spec, 'mongodbResourceRef', 'name')) : [];
 }

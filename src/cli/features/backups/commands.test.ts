@@ -215,7 +215,7 @@ test('a change that deletes backups needs a confirmation, also in a script', asy
 });
 
 test.each([
-  ['--yes', /kept 1 backup of orders.*belay backup delete --of-deleted orders/s, 'true'],
+  ['--yes', /kept 1 backup of orders.*a new CA.*belay backup delete --of-deleted orders/s, 'true'],
   ['--yes --delete-backups', /also deletes 1 backup .*\ngood +orders +Succeeded/s, undefined],
 ])('a deletion with %s says what becomes of the backups', async (flags, text, kept) => {
   expect((await run(`delete mongodb orders --no-wait ${flags}`)).err).toMatch(text);

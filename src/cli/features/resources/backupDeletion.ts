@@ -92,10 +92,14 @@ export async function reportKeptBackups(context: Context, database: ApiObject<'M
     best.ok && best.value.status.restorableUntil === undefined && !best.value.status.continuous
       ? []
       : ['--time', 'latest'];
-  if (best.ok && database.spec.kubernetes === undefined)
+  if (best.ok && database.spec.kubernetes === undefined) {
     err(
       `${purpose}: ${belay(namespace, 'restore', 'clone', name, clone, '--backup', best.value.name, ...time)}`,
     );
+    const { mode, certsSecretPrefix } = database.spec.security.tls;
+    if (clone === name && mode !== 'disabled' && certsSecretPrefix === undefined)
+      err('  it then has a new CA, and its clients must get that certificate');
+  }
   const storage = best.ok && best.value.status.continuous ? best.value.status.storage : undefined;
   if (storage !== undefined && clone === name && database.spec.kubernetes === undefined)
     err(

@@ -107,6 +107,21 @@ test('only a dry run accepts pending Secrets', async () => {
   expect((await cli.api.call('POST', '/api/v1/apply', { body })).body.code).toBe('Invalid');
 });
 
+test('the Secrets of a storage are applied before it, and a plan calls only a missing Secret new', async () => {
+  const storage = {
+    type: 'S3',
+    bucket: 'backups',
+    endpointUrl: cli.url,
+    credentialsSecretRef: { name: 'keys' },
+  };
+  const keys = secretOf('keys', { accessKeyId: 'id', secretAccessKey: 'key' });
+  expect((await run('plan', keys)).out).toContain('Secret default/keys   new\n');
+  expect((await run('apply -o name', object('BackupStorage', storage), keys)).out).toBe(
+    'secrets/keys\nbackupstorages/orders\n',
+  );
+  expect((await run('plan', keys)).out).toBe('Secret default/keys\nnothing to do\n');
+});
+
 test('delete -f --keep-backups keeps the storage and its credentials', async () => {
   const documents = [
     secretOf('password', { password: 'unrelated' }),

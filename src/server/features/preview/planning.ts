@@ -62,6 +62,9 @@ export async function planDocument(
     kind: name.kind,
     namespace: name.namespace,
     name: name.name,
+    // A Secret has no stored object, and so no generation.
+    ...(current === null &&
+      applied.outcome !== 'created' && { about: `${name.kind} ${name.namespace}/${name.name}` }),
     // The defaults in the spec of a watched set do not describe it.
     changes:
       current === null || isWatched(current) !== isWatched(object) ? [] : changes.map(withoutUnusedPitr),
