@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
-import { FEATURES } from '../../../../../protocol/features.ts';
 import type { RestoreRequest, RestoreSource } from '../types.ts';
 import { PBM_RESTORE } from './method.ts';
 import { unblockedReadsWarning } from './stages.ts';
@@ -34,7 +33,7 @@ test('an unencrypted safety backup on a storage with a password needs an explici
 
 test('a restore says so if an agent of 0.7.0 cannot refuse reads', () => {
   const f = new BackupFixture();
-  expect(unblockedReadsWarning(f.scene())).toContain('could read incomplete data');
-  f.features = FEATURES;
   expect(unblockedReadsWarning(f.scene())).toBeNull();
+  f.features = [];
+  expect(unblockedReadsWarning(f.scene())).toContain('could read incomplete data');
 });
