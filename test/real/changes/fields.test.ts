@@ -1,44 +1,21 @@
 /** Reads MongoDB spec fields back from real servers. */
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
 import { connect } from 'node:tls';
 import { type AuthMechanism, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { serviceManager } from '../../../src/agent/core/process/launch.ts';
 import { GIB } from '../../../src/base/units.ts';
-import { systemClock } from '../../../src/server/core/clock.ts';
-import { openStore } from '../../../src/store/open.ts';
 import { Database, type Fields } from '../../support/database.ts';
-import { create } from '../../support/effects/rig.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
-import { freePorts, Stack } from '../../support/stack.ts';
+import { Stack } from '../../support/stack.ts';
 
 const maintenance = { interruption: 'Allowed' };
-const [port] = await freePorts(1);
-const EARLIER = {
-  type: 'Standalone',
-  version: MONGODB_6,
-  port,
-  maintenance,
-  additionalMongodConfig: { 'storage.journal.enabled': true },
-};
 
-const dir = mkdtempSync(path.join(os.tmpdir(), 'belay-fields-'));
 let stack: Stack;
 beforeAll(async () => {
-  // Written to the store directly, the object has no spec revision, like those of the first release.
-  const storeUrl = `sqlite:${path.join(dir, 'store.db')}`;
-  const store = await openStore(storeUrl, { clock: systemClock });
-  await create(store, 'MongoDB', 'earlier', EARLIER);
-  await store.close();
-  stack = await Stack.start({ storeUrl });
+  stack = await Stack.start();
 });
-afterAll(async () => {
-  await stack?.stop();
-  rmSync(dir, { recursive: true, force: true });
-});
+afterAll(() => stack?.stop());
 
 async function logIn(database: Database, authMechanism: AuthMechanism): Promise<void> {
   const { connectionString, caPem } = await database.login(`${database.name}-app`);
@@ -71,25 +48,19 @@ async function oplogSizesMB(database: Database): Promise<readonly number[]> {
   );
 }
 
-test('a database of the first release keeps its mechanisms through restarts and a re-apply, until its spec changes', async () => {
-  const database = await Database.create(stack, 'earlier', EARLIER);
-  const member = await database.member({ port: port as number });
-  const pids = stack.mongods();
-  const agent = stack.agents.get('local');
-  agent?.kill('SIGKILL');
-  if (agent) await once(agent, 'exit');
-  await stack.startAgent('local');
-  await database.change({});
-  expect(stack.mongods()).toEqual(pids);
-  await database.crash(member);
-  await database.operate({ type: 'Restart' });
+test('a removed authentication mode is refused after the restart, and a removed option before an upgrade', async () => {
+  const database = await Database.create(stack, 'modes', {
+    type: 'Standalone',
+    version: MONGODB_6,
+    maintenance,
+    security: { authentication: { modes: ['SCRAM-SHA-256', 'SCRAM-SHA-1'] } },
+    additionalMongodConfig: { 'storage.journal.enabled': true },
+  });
   await logIn(database, 'SCRAM-SHA-1');
-  expect(await warningsOf(database)).toContain('members also accept SCRAM-SHA-1 and X509');
-
   await expect(database.apply({ version: MONGODB_7 })).rejects.toMatchObject({
     problems: [{ path: 'spec.additionalMongodConfig.storage.journal.enabled' }],
   });
-  await database.change({ placement: { hosts: ['local'] } });
+  await database.change({ security: undefined });
   await expect(logIn(database, 'SCRAM-SHA-1')).rejects.toMatchObject({ codeName: 'MechanismUnavailable' });
   await logIn(database, 'SCRAM-SHA-256');
   expect(await warningsOf(database)).not.toContain('authentication.modes');

@@ -40,7 +40,7 @@ test('processes are bounded, stop when idle, and start again for the same sessio
 
   // These agents have no tunnels.
   expect((await send(session, 'tools/call', { name: 'list-databases' })).text).toContain(
-    'upgrade Belay on that host',
+    'does not relay connections',
   );
   vi.spyOn(api.store, 'appendAudit').mockRejectedValueOnce(new Error('disk full'));
   expect((await send(session, 'tools/call', { name: 'list-databases' })).status).toBe(500);
