@@ -84,6 +84,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^timing$/, { patchDelay: '1d' }],
   [/^placement$/, { hostSelector: { disk: 'ssd' } }],
   [/^exposure$/, {}],
+  [/^listenOn$/, 'AllAddresses'],
   [/^resources$/, { cpu: '1', memory: '2Gi' }],
   [/^dataSource$/, { backup: 'nightly' }],
   [/^adoption$/, { seeds: ['old-0.old:27017'], keyFileSecretRef: { name: 'old-key' } }],
