@@ -12,6 +12,7 @@ import {
   paste,
   resource,
   runSection,
+  SNAPSHOT_PASSWORD,
   s3Keys,
   s3Storage,
 } from '../support/kubernetes/recovery.ts';
@@ -139,7 +140,7 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     await belay.remove();
 
     belay = await Installation.create('found');
-    await belay.apply(s3Keys(s3));
+    await belay.apply(s3Keys(s3), SNAPSHOT_PASSWORD);
     await runSection(belay, 'A new cluster with only the bucket', (file) =>
       file
         .replace('https://s3.example.com', s3.endpointUrl)

@@ -41,15 +41,17 @@ export const s3Storage = ({ bucket, endpointUrl }: TestS3, fields: object = {}, 
     ...fields,
   });
 
+export const SNAPSHOT_PASSWORD: object = {
+  apiVersion: 'v1',
+  kind: 'Secret',
+  metadata: { name: 'snapshots' },
+  stringData: { password: 'correct horse battery staple' },
+};
+
 /** A storage with its keys and a password for snapshots. */
 export const snapshotStorage = (s3: TestS3, name = 'main'): readonly object[] => [
   s3Keys(s3),
-  {
-    apiVersion: 'v1',
-    kind: 'Secret',
-    metadata: { name: 'snapshots' },
-    stringData: { password: 'correct horse battery staple' },
-  },
+  SNAPSHOT_PASSWORD,
   s3Storage(s3, { encryption: { passwordSecretKeyRef: { name: 'snapshots' } } }, name),
 ];
 
