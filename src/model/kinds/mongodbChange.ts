@@ -210,11 +210,20 @@ const awaitsAdoption = (before: Loose): boolean =>
   textAt(before, 'status', 'adoption', 'stage') === 'Checking' &&
   listAt(before, 'status', 'members').every((member) => textAt(member, 'stage') === 'planned');
 
+/** No pod has started a member yet, for example because the declared build cannot be downloaded. */
+function awaitsPods(before: Loose): boolean {
+  const members = listAt(before, 'status', 'members');
+  const hasRun = (member: unknown): boolean =>
+    textAt(member, 'newestRun') !== undefined ||
+    !['planned', 'imported', 'deployed'].includes(textAt(member, 'stage') ?? '');
+  return valueAt(before, ['spec', 'kubernetes']) !== undefined && members.length > 0 && !members.some(hasRun);
+}
+
 function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found): void {
   const [was, is] = [textAt(old, 'version'), textAt(next, 'version')];
   if (was === undefined || is === undefined || was === is || resolveVersion(is).kind === 'refused') return;
   // No member exists while the stored version is still a series.
-  if (resolveVersion(was).kind === 'series' || awaitsAdoption(before)) return;
+  if (resolveVersion(was).kind === 'series' || awaitsAdoption(before) || awaitsPods(before)) return;
   if (
     awaitsDataSource(before) &&
     listAt(before, 'status', 'members').every((member) => textAt(member, 'stage') === 'planned')

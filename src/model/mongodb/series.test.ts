@@ -32,6 +32,19 @@ test('an upgrade within a major version can be reverted only before it has run',
   expect(refusal('8.3', '8.0', '8.0', '8.3')).toContain('cannot downgrade');
 });
 
+test.each([
+  [[{ stage: 'imported' }], true],
+  [[{ stage: 'imported' }, { stage: 'imported', newestRun: '8.3' }], false],
+  [[{ stage: 'active' }], false],
+  [[], false],
+])('pods with the members %o can get any series: %s', (members, isAccepted) => {
+  const { problems } = changeProblems(
+    { spec: { version: '8.3.1', kubernetes: {} }, status: { members } },
+    { spec: { version: '7.0.1', kubernetes: {} } },
+  );
+  expect(problems.length === 0).toBe(isAccepted);
+});
+
 test('series sort like decimal numbers, which is how FCVs and volume markers are compared', () => {
   expect(NAMES.toSorted((a, b) => Number(a) - Number(b))).toEqual(NAMES);
 });
