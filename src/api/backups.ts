@@ -1,6 +1,6 @@
 /** The backups that a storage holds. */
 
-import { listOf } from './objects.ts';
+import { listOf, objectOf } from './objects.ts';
 import { routes, textParameter } from './route.ts';
 
 const originalNames = textParameter('If true, a backup gets its original name where that is free.');
@@ -27,5 +27,16 @@ export const BACKUPS = routes('BackupStorage', {
       originalNames,
     },
     responses: { 200: ['The new Backups', listOf('Backup')] },
+  },
+});
+
+export const LATEST_WRITES = routes('Backup', {
+  archiveLatestWrites: {
+    route: 'POST namespaces/{ns}/backups/{name}/latest-writes',
+    summary: "Extend the snapshot's restorable range to the current writes of its running database",
+    role: 'operator',
+    responses: {
+      200: ['The range is unchanged if no member is archiving to its storage', objectOf('Backup')],
+    },
   },
 });

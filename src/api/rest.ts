@@ -1,6 +1,6 @@
 import type { SESSIONS, TOKENS } from './access.ts';
 import type { AUDIT } from './audit.ts';
-import type { BACKUPS } from './backups.ts';
+import type { BACKUPS, LATEST_WRITES } from './backups.ts';
 import type { CERTIFICATES } from './certificates.ts';
 import type { CONNECTIONS } from './connections.ts';
 import type { EXTERNAL } from './external.ts';
@@ -31,6 +31,7 @@ export type RestRoute = Values<
   | typeof SESSIONS
   | typeof AUDIT
   | typeof BACKUPS
+  | typeof LATEST_WRITES
   | typeof CERTIFICATES
   | typeof CONNECTIONS
   | typeof EXTERNAL

@@ -20,6 +20,7 @@ const LIMITATIONS = {
   /** Includes stopping a member that was left out, and extracting the writes that only it has. */
   forks: 'fence the history that a forced reconfiguration has left',
   measuredWrites: 'measure majority writes',
+  uploadOnRequest: 'upload the latest writes before a restore',
   primaryStallLimit: 'limit the stall of writes while a snapshot locks a primary',
 } as const;
 

@@ -30,6 +30,7 @@ const MAX_METRICS = 100;
 /** A log file's id and a byte offset in it. */
 export const LOG_CURSOR: RegExp = /^([0-9a-f]{1,16})-(\d{1,15})$/;
 
+const position = text.regex(/^\d+:\d+$/);
 const cursor = text.regex(LOG_CURSOR).nullable();
 
 /** `cursor` continues an earlier page, in place of `since`. */
@@ -74,6 +75,8 @@ export const monitorQuery = union('kind', {
   drain: { serviceId: text, shards: list(text) },
   currentOps: { serviceId: text, internal: flag },
   killOp: { serviceId: text, id: text, login: login.nullable() },
+  /** Also begins the next upload to the archive at `location`. `from` is the position at which that archive ends. */
+  unarchivedWrites: { serviceId: text, location: text, from: position },
 });
 export type MonitorQuery = z.output<typeof monitorQuery>;
 
@@ -180,6 +183,8 @@ const resultSchemas = {
   currentOps: list(currentOp, MAX_CURRENT_OPS),
   killOp: currentOp,
   drain: drainFacts,
+  /** The member's commit point; null if it has committed no write since `from`. */
+  unarchivedWrites: z.object({ until: position.nullable() }),
 };
 export type MonitorResults = ObjectOf<typeof resultSchemas>;
 export type MonitorResult = MonitorResults[keyof MonitorResults];

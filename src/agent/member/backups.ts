@@ -97,6 +97,11 @@ export class MemberBackups {
     return done();
   }
 
+  async uploadWrites(location: string, from: string): Promise<string | null> {
+    for (const method of this.#methods) if (method.uploadWrites) return method.uploadWrites(location, from);
+    return null;
+  }
+
   databaseChanged(): void {
     for (const method of this.#methods) method.databaseChanged?.();
   }

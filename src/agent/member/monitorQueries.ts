@@ -55,6 +55,8 @@ export async function answerMonitor(
       return diagnostics.shardKeys();
     case 'drain':
       return member.features.drain.facts(query.shards);
+    case 'unarchivedWrites':
+      return { until: await member.features.backups.uploadWrites(query.location, query.from) };
     case 'currentOps':
       return diagnostics.currentOps(query.internal);
     case 'killOp':

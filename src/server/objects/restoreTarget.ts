@@ -18,6 +18,7 @@ import {
 } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { ApiDeps } from '../deps.ts';
 import { invalid, keyOf } from './admission.ts';
+import { withLatestWrites } from './uploadRequest.ts';
 
 interface Source {
   readonly namespace: string;
@@ -26,11 +27,12 @@ interface Source {
 
 /** The fields that `request`, a Restore's spec or a `dataSource`, lacks. Without a time, they lead to the latest restorable write. */
 export async function chooseTarget(
-  { store, archiveEnds }: ApiDeps,
+  deps: ApiDeps,
   { namespace, name }: Source,
   request: Loose,
   refusal: (message: string) => Error,
 ): Promise<Loose> {
+  const { store, archiveEnds } = deps;
   const point = pointOf({
     pointInTime: timestampText().safeParse(request['pointInTime']).data,
     oplogPosition: oplogPositionField.safeParse(request['oplogPosition']).data,
@@ -56,7 +58,9 @@ export async function chooseTarget(
     );
   const problem = replacedDataProblem(backup) ?? latestProblem(backup);
   if (problem !== null) throw refusal(`${problem}; for other data, name a backup or a time`);
-  return { backup: backup.name, ...definedFields(latestTargetOf(backup)) };
+  const stored = await store.get({ kind: 'Backup', namespace, name: backup.name });
+  const status = (stored && (await withLatestWrites(deps, stored)).status) ?? backup.status;
+  return { backup: backup.name, ...definedFields(latestTargetOf({ status })) };
 }
 
 /** The target that was chosen for a stored object, which it keeps when it is applied again. */

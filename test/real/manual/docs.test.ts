@@ -6,7 +6,6 @@ import { MongoClient } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
 import { MINUTE } from '../../../src/base/units.ts';
 import { countWrites, expectWorkingAgain, expectWrite } from '../../support/application.ts';
-import { Backups } from '../../support/backups.ts';
 import { noMongosh } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
@@ -111,10 +110,6 @@ test(`${UPGRADE_MONGODB}: the clone runs the old series, with the writes from be
     .collection('after')
     .insertOne({ series: await seriesOf(client) });
   await client.db('orders').collection('after').createIndex({ series: 1 });
-  const stoppedAt = Date.now();
-  await new Backups(new Database(stack, 'orders', {})).untilSummary(({ restorable }) =>
-    restorable.some(({ to }) => Date.parse(to) > stoppedAt),
-  );
   await follow(goBack);
 
   const { connectionString, caPem } = await new Database(stack, 'orders-old', {}).login();

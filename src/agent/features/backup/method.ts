@@ -78,6 +78,8 @@ export interface BackupMethod {
   converge?(session: Session, config: MemberGoalConfig): Promise<Convergence>;
   /** Called when the observed state of the member has changed. */
   databaseChanged?(): void;
+  /** Answers the query `unarchivedWrites`. */
+  uploadWrites?(location: string, from: string): Promise<string | null>;
   /** Runs a job of the queue, or returns undefined if the job belongs to another method. */
   run?(session: Session, context: QueuedJob, job: BackupJob): Promise<JobResult> | undefined;
   /** Reads the facts that come from the database. It is called every two seconds, and after each job. */

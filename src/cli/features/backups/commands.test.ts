@@ -120,7 +120,7 @@ test("--time latest waits for a deleted database's last writes, and names a way 
     };
     return cli.belay('restore clone orders copy --time latest --no-wait'.split(' '), {
       fetch: async (url, init) => {
-        if (String(url).endsWith('/backups/good')) return Response.json(backup());
+        if (String(url).includes('/backups/good')) return Response.json(backup());
         if (init?.method === 'POST') sent = init.body;
         return fetch(url, init);
       },

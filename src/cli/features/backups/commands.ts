@@ -83,7 +83,12 @@ async function targetOf(context: Context, backup: string, options: Options): Pro
   const oplogPosition = text(options, 'position');
   if (!wantsLatest(options)) return { pointInTime: text(options, 'time'), oplogPosition };
   const namespace = text(options, 'backupNamespace') ?? context.namespace;
-  const object = await withLastWrites(context, namespace, backup);
+  const listed = await withLastWrites(context, namespace, backup);
+  const object = flag(options, 'plan')
+    ? listed
+    : await context.client.call('POST namespaces/{ns}/backups/{name}/latest-writes', {
+        params: { ns: namespace, name: backup },
+      });
   if (object.status?.state === 'Missing')
     throw new BelayError('Refused', `backup ${backup} is Missing, so the end of its oplog is unknown`, {
       retry: 'later',

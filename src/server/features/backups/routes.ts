@@ -1,8 +1,10 @@
-import { BACKUPS } from '../../../api/backups.ts';
+import { BACKUPS, LATEST_WRITES } from '../../../api/backups.ts';
 import { OPLOG_SEARCH } from '../../../api/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type CallOf, type Endpoint, implement } from '../../http/route.ts';
-import { presentList } from '../../objects/present.ts';
+import { getObject } from '../../objects/objects.ts';
+import { presentList, presentObject } from '../../objects/present.ts';
+import { withLatestWrites } from '../../objects/uploadRequest.ts';
 import { findDestructiveWrites } from './search.ts';
 import { importAll, present, scan } from './service.ts';
 
@@ -10,8 +12,10 @@ export function backupRoutes(deps: ApiDeps): readonly Endpoint[] {
   const entries = ({ key, query }: CallOf<(typeof BACKUPS)[keyof typeof BACKUPS]>): ReturnType<typeof scan> =>
     scan(deps, key('BackupStorage'), query('source'), query('originalNames') === 'true');
   return implement(
-    { ...BACKUPS, ...OPLOG_SEARCH },
+    { ...BACKUPS, ...OPLOG_SEARCH, ...LATEST_WRITES },
     {
+      archiveLatestWrites: async ({ key }) =>
+        presentObject(await withLatestWrites(deps, await getObject(deps, key('Backup')))),
       findDestructiveWrites: ({ key, query }) => {
         const collection = query('collection');
         const filter = { all: query('all'), limit: query('limit'), ...(collection && { collection }) };

@@ -101,6 +101,7 @@ export class Archiver {
   #isLookingForOthers = false;
   /** Ends the pause between two rounds. */
   #resume = (): void => {};
+  #isRoundRequested = false;
   #failures = 0;
   #problem: Pick<ArchiveFacts, 'error' | 'backlogShare'> = {};
   #stoppedAt: Millis | null = null;
@@ -130,6 +131,12 @@ export class Archiver {
 
   /** The member's role may have changed. */
   wake(): void {
+    this.#resume();
+  }
+
+  /** Begins the next round without waiting for the interval. */
+  beginRound(): void {
+    this.#isRoundRequested = true;
     this.#resume();
   }
 
@@ -235,6 +242,7 @@ export class Archiver {
   async #run(): Promise<void> {
     while (!this.#stopping) {
       const startedAt = performance.now();
+      this.#isRoundRequested = false;
       const role = this.#member.role();
       if (role === null) this.#standBy(null, startedAt);
       else await this.#round(role, startedAt).catch((error: unknown) => this.#fail(error));
@@ -242,8 +250,9 @@ export class Archiver {
       const period = roundPeriod(this.#uploader, this.#goal.intervalMillis, this.#failures > 0);
       const due = this.#member.shared()?.nextRound(startedAt, period) ?? startedAt + period;
       // A change of the member's role begins the next round at once.
-      while (!this.#stopping && performance.now() < due && this.#member.role()?.isPrimary === role?.isPrimary)
-        await this.#pause(due - performance.now() + 1);
+      const isResting = (): boolean =>
+        !this.#stopping && !this.#isRoundRequested && this.#member.role()?.isPrimary === role?.isPrimary;
+      while (isResting() && performance.now() < due) await this.#pause(due - performance.now() + 1);
     }
   }
 

@@ -5,6 +5,7 @@ import { succeeds } from '../../../../base/attempt.ts';
 import { equalValues } from '../../../../base/equal.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import type { Log } from '../../../../base/log.ts';
+import { formatPosition, parsePosition, timestampOf } from '../../../../base/oplogPosition.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { reveal } from '../../../../channel/wire.ts';
 import { MAX_COPIES } from '../../../../model/kinds/recoveryWindow.ts';
@@ -31,6 +32,7 @@ import { DEFAULT_QUIESCE, quiesceMillis } from '../../../core/process/quiesce.ts
 import type { BackupMember, BackupMethod, Convergence, MemberStop } from '../method.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
 import { SharedReads } from './sharedReads.ts';
+import { commitPoint, hasWritesFrom } from './source.ts';
 import { answers, type Delays, type StoppedWrites, stopWrites, stopWritesAtOnce } from './stopWrites.ts';
 
 interface RunningArchive {
@@ -79,6 +81,15 @@ export class MemberArchive implements BackupMethod {
 
   databaseChanged(): void {
     for (const { archiver } of this.#archives) archiver.wake();
+  }
+
+  async uploadWrites(location: string, from: string): Promise<string | null> {
+    this.#archives.find(({ archiver }) => archiver.facts.location === location)?.archiver.beginRound();
+    const [config, start] = [this.#member.config(), parsePosition(from)];
+    if (config === null || start === undefined) return null;
+    const client = this.#client(config, undefined);
+    const { ts } = await commitPoint(client);
+    return (await hasWritesFrom(client, timestampOf(start), ts)) ? formatPosition(ts) : null;
   }
 
   close(): void {

@@ -1,0 +1,75 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { FEATURES } from '../../protocol/features.ts';
+import { systemClock } from '../../system/clock.ts';
+import { withLatestWrites } from './uploadRequest.ts';
+
+const backupAt = (position: string, status = {}) =>
+  ({
+    metadata: { namespace: 'default', name: 'base' },
+    spec: { mongodbResourceRef: { name: 'shop' } },
+    status: {
+      continuous: true,
+      storage: 'main',
+      destination: '/backups',
+      source: { name: 'shop', uid: 'uid' },
+      replicaSets: ['a', 'b'],
+      oplogPosition: '10:1',
+      latest: { position },
+      ...status,
+    },
+  }) as never;
+
+/** Each replica set has one member, on a host of its name. `until` has their answers, and `positions` the successive ends of the range. */
+function restore({
+  until = { a: '30:2', b: '30:5' } as Record<string, unknown>,
+  positions = ['20:1'],
+  first = backupAt('20:1'),
+  uid = 'uid',
+  connected = true,
+  state = 'active',
+  features = FEATURES,
+}) {
+  const members = ['a', 'b'].map((set) => ({ hostName: set, serviceId: set, replicaSet: set }));
+  const facts = (host: string) => ({
+    features,
+    backup: { archive: { location: '/backups', state: host === 'a' ? state : 'active' } },
+  });
+  const deps = {
+    clock: { now: Date.now, at: systemClock.at },
+    informer: { get: () => ({ metadata: { uid }, status: { members } }) },
+    store: { get: async () => backupAt((positions.length > 1 ? positions.shift() : positions[0]) ?? '') },
+    agents: {
+      host: () => ({ connected }),
+      member: ({ host }: { host: string }) => ({ facts: facts(host) }),
+      monitor: async (host: string) => ({ until: await until[host] }),
+    },
+  };
+  const result = withLatestWrites(deps as never, first).then(
+    ({ status }) => status?.latest?.position,
+    String,
+  );
+  return vi.runAllTimersAsync().then(() => result);
+}
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+test('the range must pass the last write of every replica set', async () => {
+  expect(await restore({ positions: ['20:1', '30:3', '30:5', '30:6', '40:1'] })).toBe('30:6');
+});
+
+test('a range that stays behind is refused', async () => {
+  expect(await restore({})).toContain('have not reached BackupStorage main within 15 s');
+});
+
+test.each([
+  ['the archive has every write', { until: { a: null, b: null } }],
+  ['the members are silent', { until: { a: new Promise(() => {}), b: new Promise(() => {}) } }],
+  ['the hosts are disconnected', { connected: false }],
+  ['one replica set cannot upload', { state: 'standby' }],
+  ['the agents are of the previous release', { features: [] }],
+  ['the range has ended', { first: backupAt('20:1', { rangeEndReason: 'it was restored' }) }],
+  ['another database has the name', { uid: 'other' }],
+])('the archived writes are restored if %s', async (_, conditions) => {
+  expect(await restore(conditions)).toBe('20:1');
+});
