@@ -235,12 +235,16 @@ describe.skipIf(!ownCluster())('three nodes', { timeout: 1_200_000 }, () => {
     test('two drains at once stop one member at a time', drainTwoAtOnce);
 
     test("the command in the status replaces a dead node's member", async () => {
-      const node = (await nodeOf(SERVER)) === 'n2' ? 'n3' : 'n2';
+      const serverNode = await nodeOf(SERVER);
+      const node = serverNode === 'n2' ? 'n3' : 'n2';
       const member = await memberOn(node);
       const claim = await claimOf(member);
       await kill(node);
+      // The next test kills the control plane's node, which must not get a majority.
+      await kubectl(['cordon', serverNode]);
       await follow(belay, 'orders', 'ReplaceMember', member);
       await untilHealthy();
+      await kubectl(['uncordon', serverNode]);
       expect(await claimOf(member)).not.toBe(claim);
       expect(await nodeOf(member)).not.toBe(node);
 
