@@ -186,7 +186,10 @@ test("the copy's last snapshot cannot be deleted, although the main storage has 
     // A continuation goes with its snapshot.
     if (code !== 0 && !err.includes('does not exist')) refusals.push(err);
   }
-  expect(refusals).toEqual([expect.stringContaining('belay backup create shop --storage offsite')]);
+  expect(refusals).toEqual([
+    expect.stringContaining('to give up the undo'),
+    expect.stringContaining('belay backup create shop --storage offsite'),
+  ]);
   await stack.run('restore', 'create', 'shop', '--time', time, '--storage', 'offsite', '--yes');
   await expectRestored();
 });
