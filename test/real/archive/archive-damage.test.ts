@@ -130,6 +130,8 @@ test('a replaced directory gets the key before a segment, and its first snapshot
   renameSync(root, `${root}-away`);
   mkdirSync(root);
   await backups.condition('StorageNotMounted');
+  // An upload that was running during the exchange has written its segment into the new directory.
+  rmSync(path, { recursive: true, force: true });
   const since = Date.now();
   writeFileSync(marker, '');
   await stack.until(() => globSync(`${path}/oplog/*/*/*.age`).length > 0, 'a segment');
