@@ -95,7 +95,10 @@ test.each([
 });
 
 test('a bucket that only restic cannot use fails, and the trial leaves nothing behind', async () => {
-  denies = ({ method, headers }) => method === 'PUT' && !headers['x-amz-server-side-encryption'];
+  // A multipart upload names its encryption when it begins, and not with each part.
+  denies = ({ method, url = '', headers }) =>
+    (method === 'PUT' ? !url.includes('partNumber=') : method === 'POST' && /[?&]uploads\b/.test(url)) &&
+    !headers['x-amz-server-side-encryption'];
   const fields = { ...ENCRYPTION, endpointUrl, prefix: 'policy' };
   await applyS3Storage(stack, s3, 'policy', { ...fields, serverSideEncryption: { algorithm: 'AES256' } });
   const { message } = await withReason('policy', 'SnapshotsUnsupported');
