@@ -28,11 +28,13 @@ test('a file that would overload the CPU or the memory is passed over', () => {
   expect(nextFile([busy, large], [busy], MACHINE, cost)).toBeUndefined();
 });
 
-test('a sharded cluster counts as a whole core, whatever its record says', () => {
-  const sharded = file('idle', 'real', 'sharding');
-  expect(nextFile([sharded], [sharded], MACHINE, cost)).toBe(sharded);
-  expect(nextFile([idle], [sharded, sharded], MACHINE, cost)).toBeUndefined();
-});
+test.each([file('idle', 'real', 'sharding'), file('idle', 'kubernetes')])(
+  'a $suite file with the tags $tags counts as a whole core, whatever its record says',
+  (heavy) => {
+    expect(nextFile([heavy], [heavy], MACHINE, cost)).toBe(heavy);
+    expect(nextFile([idle], [heavy, heavy], MACHINE, cost)).toBeUndefined();
+  },
+);
 
 test('a busy machine gets no further file, but an empty one gets any', () => {
   const small = { cores: 1, memoryMiB: 500, spareCores: 0 };

@@ -11,14 +11,15 @@ export interface Machine {
 
 type Files = readonly TestFile[];
 
-/** A sharded cluster needs a whole core. Its recorded load is lower if it was measured on a busy machine. */
-const SHARDED_LOAD = 1;
+/** A sharded cluster or an installation on Kubernetes needs a whole core. Its recorded load is lower if it was measured on a busy machine. */
+const LARGE_LOAD = 1;
 /** The rest is for the page cache and the Kubernetes cluster. */
 const MEMORY_SHARE = 0.7;
 /** The recorded loads may be too low, so a busy machine gets no further file. */
 const LEAST_SPARE_CORES = 0.3;
 
 const usesCluster = ({ suite }: TestFile): boolean => suite === 'kubernetes';
+const isLarge = (file: TestFile): boolean => usesCluster(file) || file.tags.includes('sharding');
 const isExclusive = ({ tags }: TestFile): boolean => tags.includes('exclusive');
 
 /** The Kubernetes files come first, because their cluster uses CPU time until the last has ended. Then the longest. */
@@ -37,7 +38,7 @@ export function nextFile(
   if (running.length === 0) return waiting[0];
   if (machine.spareCores < LEAST_SPARE_CORES) return undefined;
   const loadOf = (file: TestFile): number =>
-    Math.max(cost(file).cpuSeconds / cost(file).seconds, file.tags.includes('sharding') ? SHARDED_LOAD : 0);
+    Math.max(cost(file).cpuSeconds / cost(file).seconds, isLarge(file) ? LARGE_LOAD : 0);
   return waiting.find((file) => {
     const files = [...running, file];
     const sum = (value: (each: TestFile) => number): number =>
