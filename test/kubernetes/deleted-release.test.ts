@@ -23,8 +23,7 @@ describe.skipIf(ownCluster() === undefined)('a deleted namespace that has the re
   test('the earlier data outlasts three more scheduled backups', async () => {
     await Promise.all([plain.scheduledBackups(3), sourced.scheduledBackups(3)]);
     // The schedule keeps only two snapshots, so the saved time may have expired while the old database ran.
-    const time = await sourced.recoveredTime();
-    await sourced.restoreEarlierTime(time);
+    await sourced.restoreEarlierTime(await sourced.recoveredTarget());
     expect(await site.release.cli('events', '--limit=500', '-n', site.team.namespace)).toMatch(
       /BackupExpired.*retention deletes backup \w+-(often|base)/,
     );

@@ -210,16 +210,20 @@ class Database {
     await until(`${count} scheduled backups of ${this.#name}`, counted, 480_000);
   }
 
-  /** The time to which `dataSource` has restored the database. */
-  async recoveredTime(): Promise<string> {
-    type Recovered = { status: { dataSource: { pointInTime: string } } };
-    return (await this.#team.get<Recovered>(`mdb/${this.#name}`)).status.dataSource.pointInTime;
+  /** What `dataSource` has restored: a time, or a snapshot that no saved oplog follows. */
+  async recoveredTarget(): Promise<object> {
+    type Recovered = { status: { dataSource: { backup: string; pointInTime?: string } } };
+    const { backup, pointInTime } = (await this.#team.get<Recovered>(`mdb/${this.#name}`)).status.dataSource;
+    return pointInTime === undefined ? { backup } : { pointInTime };
   }
 
   /** Restores a time that has the saved writes, by default the one that the status offered for them. */
-  async restoreEarlierTime(time?: string): Promise<void> {
+  async restoreEarlierTime(target?: object): Promise<void> {
     const saved = this.#saved.at(-1);
-    const spec = { mongodbResourceRef: { name: this.#name }, pointInTime: time ?? saved?.pointInTime };
+    const spec = {
+      mongodbResourceRef: { name: this.#name },
+      ...(target ?? { pointInTime: saved?.pointInTime }),
+    };
     await this.#team.apply(resource('Restore', this.#name, spec));
     await this.#team.phase(`restores.belay.dev/${this.#name}`, 'Succeeded');
     await this.#expect(saved);
