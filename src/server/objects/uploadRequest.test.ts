@@ -26,13 +26,15 @@ function restore({
   first = backupAt('20:1'),
   uid = 'uid',
   connected = true,
-  state = 'active',
+  archive = {} as object,
+  writablePrimary = true,
   features = FEATURES,
 }) {
   const members = ['a', 'b'].map((set) => ({ hostName: set, serviceId: set, replicaSet: set }));
   const facts = (host: string) => ({
     features,
-    backup: { archive: { location: '/backups', state: host === 'a' ? state : 'active' } },
+    database: { kind: 'reachable', writablePrimary },
+    backup: { archive: { location: '/backups', state: 'active', ...(host === 'a' && archive) } },
   });
   const deps = {
     clock: { now: Date.now, at: systemClock.at },
@@ -58,15 +60,19 @@ test('the range must pass the last write of every replica set', async () => {
   expect(await restore({ positions: ['20:1', '30:3', '30:5', '30:6', '40:1'] })).toBe('30:6');
 });
 
-test('a range that stays behind is refused', async () => {
-  expect(await restore({})).toContain('have not reached BackupStorage main within 15 s');
+test.each([
+  ['the range stays behind', {}],
+  ['a new primary has not uploaded yet', { archive: { state: 'starting' } }],
+  ['a connected member is silent', { until: { a: new Promise(() => {}), b: null } }],
+])('the restore is refused if %s', async (_, conditions) => {
+  expect(await restore(conditions)).toContain('have not reached BackupStorage main within 15 s');
 });
 
 test.each([
   ['the archive has every write', { until: { a: null, b: null } }],
-  ['the members are silent', { until: { a: new Promise(() => {}), b: new Promise(() => {}) } }],
   ['the hosts are disconnected', { connected: false }],
-  ['one replica set cannot upload', { state: 'standby' }],
+  ['the uploads of one replica set fail', { archive: { state: 'standby', error: 'refused' } }],
+  ['one replica set has no uploader', { archive: { state: 'standby' }, writablePrimary: false }],
   ['the agents are of the previous release', { features: [] }],
   ['the range has ended', { first: backupAt('20:1', { rangeEndReason: 'it was restored' }) }],
   ['another database has the name', { uid: 'other' }],

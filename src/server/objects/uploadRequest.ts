@@ -8,6 +8,7 @@ import type { MemberRef } from '../../channel/agents.ts';
 import { type BackupObject, databaseKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { endPointOf, startPointOf } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import { archivesIn } from '../../protocol/archive.ts';
+import type { MemberFacts } from '../../protocol/facts.ts';
 import { lacks } from '../../protocol/features.ts';
 import { bounded } from '../../system/clock.ts';
 import { AgentMonitor } from '../core/agentMonitor.ts';
@@ -24,54 +25,63 @@ const greatest = (timestamps: readonly bigint[]): bigint =>
 const limitOf = ({ status }: BackupObject): bigint =>
   greatest([startPointOf(status ?? {}), endPointOf(status ?? {})].map(timestampOf));
 
-/** The members whose uploads extend the backup's range. Empty unless each of its replica sets has one. */
+/** A new primary is about to take over the uploads, unless its storage fails. */
+function isUploader(facts: MemberFacts | undefined, location: string | undefined): boolean {
+  const archive = archivesIn(facts?.backup).find((each) => each.location === location);
+  if (archive === undefined || archive.state === 'stopped' || lacks(facts, 'uploadOnRequest')) return false;
+  const isPrimary = facts?.database?.kind === 'reachable' && facts.database.writablePrimary;
+  return archive.state === 'active' || (isPrimary && archive.error === undefined);
+}
+
+/** The members whose uploads extend the backup's range. Empty unless each replica set has one, because a lost database must be restorable. */
 function uploadersOf({ informer, agents }: ApiDeps, backup: BackupObject): readonly MemberRef[] {
-  const { continuous, rangeEndReason, destination, source, replicaSets = [] } = backup.status ?? {};
+  const { continuous, destination, source, replicaSets = [] } = backup.status ?? {};
   const database = informer.get(databaseKeyOf(backup));
-  if (!continuous || rangeEndReason !== undefined || database?.metadata.uid !== source?.uid) return [];
+  if (!continuous || database?.metadata.uid !== source?.uid) return [];
   const uploaders = (database?.status?.members ?? []).flatMap(({ hostName: host, serviceId, replicaSet }) => {
     if (!host || !serviceId || !agents.host(host)?.connected) return [];
-    const facts = agents.member({ host, serviceId })?.facts;
-    const archive = archivesIn(facts?.backup).find(({ location }) => location === destination);
-    return archive?.state === 'active' && !lacks(facts, 'uploadOnRequest')
+    return isUploader(agents.member({ host, serviceId })?.facts, destination)
       ? { host, serviceId, replicaSet }
       : [];
   });
   return replicaSets.every((set) => uploaders.some(({ replicaSet }) => replicaSet === set)) ? uploaders : [];
 }
 
-/**
- * Begins an upload on each uploader, and returns the timestamp that the archive must pass; 0 if it lacks no write. A member that
- * does not answer is left out, because a lost database must be restorable.
- */
+/** Begins an upload on each uploader. Returns the timestamp that the archive must pass, or 0 if it lacks no write. */
 async function requestUploads(deps: ApiDeps, backup: BackupObject): Promise<bigint> {
   const monitor = new AgentMonitor(deps.agents);
   const archive = { location: backup.status?.destination ?? '', from: formatPosition(limitOf(backup)) };
   const answers = uploadersOf(deps, backup).map(async ({ host, serviceId }) => {
-    const answer = monitor.ask(host, { kind: 'unarchivedWrites', serviceId, ...archive });
-    const point = parsePosition((await bounded(deps.clock, answer).catch(() => null))?.until ?? '');
-    return point ? timestampOf(point) : 0n;
+    const { until } = await monitor.ask(host, { kind: 'unarchivedWrites', serviceId, ...archive });
+    return timestampOf(parsePosition(until ?? '') ?? { time: 0 });
   });
-  return greatest(await Promise.all(answers));
+  return greatest(await bounded(deps.clock, Promise.all(answers)));
+}
+
+function lateUpload({ metadata, status }: BackupObject): BelayError {
+  const { source, storage, latest } = status ?? {};
+  const saved = latest ? `the oplog position ${latest.position}` : `the backup ${metadata.name}`;
+  return new BelayError(
+    'Refused',
+    `the latest writes to ${source?.name} have not reached BackupStorage ${storage} within ${formatDuration(UPLOAD_LIMIT)}`,
+    { retry: 'later', fix: `try again; to restore without them, specify ${saved}` },
+  );
 }
 
 /** The backup, once its range has every write that was committed before this call, or has ended. */
 export async function withLatestWrites(deps: ApiDeps, first: BackupObject): Promise<BackupObject> {
   const { clock, store } = deps;
   const deadline = monotonicNow(clock) + UPLOAD_LIMIT;
-  const wanted = await requestUploads(deps, first);
-  for (let backup = first; ; await requestUploads(deps, backup)) {
-    if (wanted === 0n) return backup;
+  let backup = first;
+  let lastWrite: bigint | undefined;
+  while (backup.status?.rangeEndReason === undefined && !(lastWrite && limitOf(backup) > lastWrite)) {
+    if (monotonicNow(clock) >= deadline) throw lateUpload(backup);
+    const answer = await requestUploads(deps, backup).catch(() => undefined);
+    // Only the first answer counts, because the application may keep writing.
+    lastWrite ??= answer;
+    if (lastWrite === 0n) break;
     await pause(clock, POLL_INTERVAL);
     backup = (await store.get({ ...first.metadata, kind: 'Backup' })) ?? backup;
-    const { rangeEndReason, source, storage, latest } = backup.status ?? {};
-    if (limitOf(backup) > wanted || rangeEndReason !== undefined) return backup;
-    if (monotonicNow(clock) < deadline) continue;
-    const saved = latest ? `the oplog position ${latest.position}` : `the backup ${first.metadata.name}`;
-    throw new BelayError(
-      'Refused',
-      `the latest writes to ${source?.name} have not reached BackupStorage ${storage} within ${formatDuration(UPLOAD_LIMIT)}`,
-      { retry: 'later', fix: `try again; to restore without them, specify ${saved}` },
-    );
   }
+  return backup;
 }
