@@ -54,13 +54,14 @@ const librariesOf = async (program: string): Promise<readonly string[]> =>
   (await run('ldd', [program])).match(/\/\S+(?= \(0x)/g) ?? [];
 
 const shell: Layer = {
-  key: 'shell',
+  key: 'shell and system directories',
   async fill(root) {
     add(root, BUSYBOX, 'bin/busybox');
     add(root, path.join(TOOLS, 'debian/usr/bin/tini-static'), 'usr/bin/tini');
     for (const applet of (await run(BUSYBOX, ['--list'])).trim().split('\n'))
       if (applet !== 'busybox') fs.symlinkSync('busybox', path.join(root, 'bin', applet));
-    for (const folder of ['etc', 'tmp']) fs.mkdirSync(path.join(root, folder));
+    // Node complains in every command if the directory of the system's CAs is missing.
+    for (const folder of ['etc/ssl/certs', 'tmp']) fs.mkdirSync(path.join(root, folder), { recursive: true });
     fs.chmodSync(path.join(root, 'tmp'), 0o1777);
     fs.writeFileSync(path.join(root, 'etc/passwd'), 'belay:x:2000:2000::/tmp:/bin/sh\n');
     return [];
