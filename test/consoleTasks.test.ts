@@ -17,6 +17,7 @@ const COMMANDS: Readonly<Record<string, string | null>> = {
   deleteStateSchedule: 'state schedule',
   importBackups: 'backup import',
   recoverDatabase: 'restore recover',
+  archiveLatestWrites: 'restore clone',
   apply: 'apply',
   completeMaintenance: null,
   withdrawMaintenance: null,
