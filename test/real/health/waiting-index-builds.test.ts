@@ -83,10 +83,9 @@ test(
     } finally {
       process.kill(pid, 'SIGKILL');
     }
-    const [problem] = await untilProblems(
-      db,
-      CODE,
-      ([first]) => first?.message.includes('has left') === true,
+    // For a moment, the status still counts the votes of two members.
+    const [problem] = await untilProblems(db, CODE, ([first]) =>
+      /has left.*"commitQuorum\\":1/.test(JSON.stringify([first?.message, first?.remedies])),
     );
     expect(problem?.message).toContain('a_1 on shop.carts');
     await follow(problem!);
