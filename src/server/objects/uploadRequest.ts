@@ -25,7 +25,7 @@ const greatest = (timestamps: readonly bigint[]): bigint =>
 const limitOf = ({ status }: BackupObject): bigint =>
   greatest([startPointOf(status ?? {}), endPointOf(status ?? {})].map(timestampOf));
 
-/** A new primary is about to take over the uploads, unless its storage fails. */
+/** Whether the member uploads to this location. A new primary counts, because it takes over unless the storage fails. */
 function isUploader(facts: MemberFacts | undefined, location: string | undefined): boolean {
   const archive = archivesIn(facts?.backup).find((each) => each.location === location);
   if (archive === undefined || archive.state === 'stopped' || lacks(facts, 'uploadOnRequest')) return false;
@@ -50,9 +50,9 @@ function uploadersOf({ informer, agents }: ApiDeps, backup: BackupObject): reado
 /** Begins an upload on each uploader. Returns the timestamp that the archive must pass, or 0 if it lacks no write. */
 async function requestUploads(deps: ApiDeps, backup: BackupObject): Promise<bigint> {
   const monitor = new AgentMonitor(deps.agents);
-  const archive = { location: backup.status?.destination ?? '', from: formatPosition(limitOf(backup)) };
+  const [location, from] = [backup.status?.destination ?? '', formatPosition(limitOf(backup))];
   const answers = uploadersOf(deps, backup).map(async ({ host, serviceId }) => {
-    const { until } = await monitor.ask(host, { kind: 'unarchivedWrites', serviceId, ...archive });
+    const { until } = await monitor.ask(host, { kind: 'unarchivedWrites', serviceId, location, from });
     return timestampOf(parsePosition(until ?? '') ?? { time: 0 });
   });
   return greatest(await bounded(deps.clock, Promise.all(answers)));
