@@ -1,7 +1,10 @@
 /** The backups that a storage holds. */
 
+import { type Millis, SECOND } from '../base/units.ts';
+import { positionText } from '../model/schema/fields.ts';
 import { listOf, objectOf } from './objects.ts';
 import { routes, textParameter } from './route.ts';
+import { flag, object, text } from './schema.ts';
 
 const originalNames = textParameter('If true, a backup gets its original name where that is free.');
 
@@ -30,13 +33,23 @@ export const BACKUPS = routes('BackupStorage', {
   },
 });
 
+/** How long one request waits for an upload. It is less than the clients' time limit for a request. */
+export const UPLOAD_WAIT: Millis = 15 * SECOND;
+
+const upload = object({
+  backup: objectOf('Backup').describe('Its range is unchanged if no member is archiving to its storage.'),
+  done: flag.describe('If false, repeat the request with this until.'),
+  until: text.optional().describe('The oplog position that the range must pass, once it is known.'),
+});
+
 export const LATEST_WRITES = routes('Backup', {
   archiveLatestWrites: {
     route: 'POST namespaces/{ns}/backups/{name}/latest-writes',
     summary: "Extend the snapshot's restorable range to the current writes of its running database",
     role: 'operator',
-    responses: {
-      200: ['The range is unchanged if no member is archiving to its storage', objectOf('Backup')],
+    query: {
+      until: positionText().optional().describe('From the previous response. Later writes are not awaited.'),
     },
+    responses: { 200: ['The state of the upload after at most 15 seconds', upload] },
   },
 });

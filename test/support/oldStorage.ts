@@ -1,4 +1,5 @@
 /** An S3 storage with a long history, and a proxy that counts the requests to it. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Timestamp } from 'mongodb';
 import { chunkKey } from '../../src/agent/features/backup/pbm/ownChunks.ts';
 import { inBatches } from '../../src/backup/storage/files.ts';
@@ -20,8 +21,8 @@ export interface CountingProxy extends Gateway {
   readonly requests: { readonly at: number; readonly line: string }[];
   /** The size of all response bodies so far. */
   sentBytes(): number;
-  /** Holds back the requests that match, until the returned function is called. */
-  hold(matches: (line: string) => boolean): () => void;
+  /** Holds back each request that matches, for `millis` or until the returned function is called. */
+  hold(matches: (line: string) => boolean, millis?: number): () => void;
   /** Answers the requests that have this header with 403. */
   refuseHeader(name: string): void;
 }
@@ -55,9 +56,9 @@ export async function startCountingProxy(
     ...gateway,
     requests,
     sentBytes: () => sentBytes,
-    hold: (matches) => {
+    hold: (matches, millis) => {
       const { promise, resolve } = Promise.withResolvers<void>();
-      delay = (line) => matches(line) && promise;
+      delay = (line) => matches(line) && Promise.race([promise, ...(millis ? [sleep(millis)] : [])]);
       return resolve;
     },
     refuseHeader: (name) => void refused.push(name),

@@ -13,12 +13,13 @@ import { withCommonUids, withoutReplaced } from '../../mongodb/plan/protection/b
 import {
   latestProblem,
   latestTargetOf,
+  pendingUploadOf,
   replacedDataProblem,
   selectorFor,
 } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { ApiDeps } from '../deps.ts';
 import { invalid, keyOf } from './admission.ts';
-import { withLatestWrites } from './uploadRequest.ts';
+import { awaitUpload } from './uploadRequest.ts';
 
 interface Source {
   readonly namespace: string;
@@ -40,10 +41,13 @@ export async function chooseTarget(
   const latest = point === undefined;
   if (latest && (request['pointInTime'] ?? request['oplogPosition']) != null) return {};
   const uid = (await store.get({ kind: 'MongoDB', namespace, name }))?.metadata.uid;
+  const objects = (await listAll(store, 'Backup', { namespace })).map(archiveEnds.current);
   const all = withCommonUids(
-    (await listAll(store, 'Backup', { namespace }))
-      .map(archiveEnds.current)
-      .map(({ metadata, spec, status }) => ({ name: metadata.name, type: spec.type, status: status ?? {} })),
+    objects.map(({ metadata, spec, status }) => ({
+      name: metadata.name,
+      type: spec.type,
+      status: status ?? {},
+    })),
   );
   const candidates = latest ? withoutReplaced(all, { namespace, name, uid }) : all;
   const chosen = selectorFor(request)(candidates, { database: name, uid, ...point, latest });
@@ -58,8 +62,12 @@ export async function chooseTarget(
     );
   const problem = replacedDataProblem(backup) ?? latestProblem(backup);
   if (problem !== null) throw refusal(`${problem}; for other data, name a backup or a time`);
-  const stored = await store.get({ kind: 'Backup', namespace, name: backup.name });
-  const status = (stored && (await withLatestWrites(deps, stored)).status) ?? backup.status;
+  const upload = await awaitUpload(deps, objects.find(({ metadata }) => metadata.name === backup.name)!);
+  const status = upload.backup.status ?? {};
+  if (!upload.done) {
+    const { cause, fix } = pendingUploadOf({ name: backup.name, status });
+    throw new BelayError('Refused', cause, { retry: 'later', fix: `repeat the request; ${fix}` });
+  }
   return { backup: backup.name, ...definedFields(latestTargetOf({ status })) };
 }
 

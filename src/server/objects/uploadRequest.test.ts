@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { FEATURES } from '../../protocol/features.ts';
 import { systemClock } from '../../system/clock.ts';
-import { withLatestWrites } from './uploadRequest.ts';
+import { awaitUpload } from './uploadRequest.ts';
 
 const backupAt = (position: string, status = {}) =>
   ({
@@ -24,6 +24,7 @@ function restore({
   until = { a: '30:2', b: '30:5' } as Record<string, unknown>,
   positions = ['20:1'],
   first = backupAt('20:1'),
+  awaited = undefined as string | undefined,
   uid = 'uid',
   connected = true,
   archive = {} as object,
@@ -46,9 +47,8 @@ function restore({
       monitor: async (host: string) => ({ until: await until[host] }),
     },
   };
-  const result = withLatestWrites(deps as never, first).then(
-    ({ status }) => status?.latest?.position,
-    String,
+  const result = awaitUpload(deps as never, first, awaited).then(({ backup, done, until }) =>
+    done ? backup.status?.latest?.position : { until },
   );
   return vi.runAllTimersAsync().then(() => result);
 }
@@ -60,12 +60,16 @@ test('the range must pass the last write of every replica set', async () => {
   expect(await restore({ positions: ['20:1', '30:3', '30:5', '30:6', '40:1'] })).toBe('30:6');
 });
 
+test('a repeated request does not wait for later writes', async () => {
+  expect(await restore({ awaited: '25:1', positions: ['25:1', '25:2', '40:1'] })).toBe('25:2');
+});
+
 test.each([
-  ['the range stays behind', {}],
-  ['a new primary has not uploaded yet', { archive: { state: 'starting' } }],
-  ['a connected member is silent', { until: { a: new Promise(() => {}), b: null } }],
-])('the restore is refused if %s', async (_, conditions) => {
-  expect(await restore(conditions)).toContain('have not reached BackupStorage main within 15 s');
+  ['the range stays behind', {}, '30:5'],
+  ['a new primary has not uploaded yet', { archive: { state: 'starting' } }, '30:5'],
+  ['a connected member is silent', { until: { a: new Promise(() => {}), b: null } }, undefined],
+])('the upload is not done if %s', async (_, conditions, until) => {
+  expect(await restore(conditions)).toEqual({ until });
 });
 
 test.each([

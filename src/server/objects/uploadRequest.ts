@@ -1,9 +1,9 @@
 /** Has a running database archive its latest writes, so that a restore of the latest data misses none. */
 
+import { UPLOAD_WAIT } from '../../api/backups.ts';
 import { monotonicNow, pause } from '../../base/clock.ts';
-import { BelayError } from '../../base/error.ts';
 import { formatPosition, parsePosition, timestampOf } from '../../base/oplogPosition.ts';
-import { formatDuration, type Millis, SECOND } from '../../base/units.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
 import type { MemberRef } from '../../channel/agents.ts';
 import { type BackupObject, databaseKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { endPointOf, startPointOf } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
@@ -14,9 +14,9 @@ import { bounded } from '../../system/clock.ts';
 import { AgentMonitor } from '../core/agentMonitor.ts';
 import type { ApiDeps } from '../deps.ts';
 
-/** Less than the clients' time limit for a request. */
-const UPLOAD_LIMIT: Millis = 15 * SECOND;
 const POLL_INTERVAL: Millis = SECOND / 2;
+
+const timestampAt = (position: string): bigint => timestampOf(parsePosition(position) ?? { time: 0 });
 
 const greatest = (timestamps: readonly bigint[]): bigint =>
   timestamps.toSorted((a, b) => Number(a - b)).at(-1) ?? 0n;
@@ -53,35 +53,31 @@ async function requestUploads(deps: ApiDeps, backup: BackupObject): Promise<bigi
   const [location, from] = [backup.status?.destination ?? '', formatPosition(limitOf(backup))];
   const answers = uploadersOf(deps, backup).map(async ({ host, serviceId }) => {
     const { until } = await monitor.ask(host, { kind: 'unarchivedWrites', serviceId, location, from });
-    return timestampOf(parsePosition(until ?? '') ?? { time: 0 });
+    return timestampAt(until ?? '');
   });
   return greatest(await bounded(deps.clock, Promise.all(answers)));
 }
 
-function lateUpload({ metadata, status }: BackupObject): BelayError {
-  const { source, storage, latest } = status ?? {};
-  const saved = latest ? `the oplog position ${latest.position}` : `the backup ${metadata.name}`;
-  return new BelayError(
-    'Refused',
-    `the latest writes to ${source?.name} have not reached BackupStorage ${storage} within ${formatDuration(UPLOAD_LIMIT)}`,
-    { retry: 'later', fix: `try again; to restore without them, specify ${saved}` },
-  );
-}
-
-/** The backup, once its range has every write that was committed before this call, or has ended. */
-export async function withLatestWrites(deps: ApiDeps, first: BackupObject): Promise<BackupObject> {
+/** Waits until the backup's range has ended or has passed `until`, which defaults to the last write before this call. */
+export async function awaitUpload(
+  deps: ApiDeps,
+  first: BackupObject,
+  until?: string,
+): Promise<{ backup: BackupObject; done: boolean; until: string | undefined }> {
   const { clock, store } = deps;
-  const deadline = monotonicNow(clock) + UPLOAD_LIMIT;
+  const deadline = monotonicNow(clock) + UPLOAD_WAIT;
   let backup = first;
-  let lastWrite: bigint | undefined;
-  while (backup.status?.rangeEndReason === undefined && !(lastWrite && limitOf(backup) > lastWrite)) {
-    if (monotonicNow(clock) >= deadline) throw lateUpload(backup);
+  let lastWrite = until === undefined ? undefined : timestampAt(until);
+  const isDone = (): boolean =>
+    backup.status?.rangeEndReason !== undefined ||
+    (lastWrite !== undefined && (lastWrite === 0n || limitOf(backup) > lastWrite));
+  while (!isDone() && monotonicNow(clock) < deadline) {
     const answer = await requestUploads(deps, backup).catch(() => undefined);
     // Only the first answer counts, because the application may keep writing.
     lastWrite ??= answer;
-    if (lastWrite === 0n) break;
+    if (isDone()) break;
     await pause(clock, POLL_INTERVAL);
     backup = (await store.get({ ...first.metadata, kind: 'Backup' })) ?? backup;
   }
-  return backup;
+  return { backup, done: isDone(), until: lastWrite ? formatPosition(lastWrite) : undefined };
 }

@@ -1,12 +1,15 @@
 // @module-tag sharding
 /** A restore of the latest data has the writes of a moment ago, although the next upload is ten minutes away. */
+import { isDeepStrictEqual } from 'node:util';
+import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { MIB, SECOND } from '../../../src/base/units.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
-import { applyS3Storage, documentOf } from '../../support/backups.ts';
+import { applyS3Storage } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { type CountingProxy, startCountingProxy } from '../../support/oldStorage.ts';
-import { contents, insert, ONE_MEMBER } from '../../support/restores.ts';
+import { contents, insert, ONE_MEMBER, range, restoreDocument } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { ENCRYPTION } from '../../support/snapshots.ts';
@@ -24,6 +27,14 @@ let stack: Stack;
 let shop: Database;
 
 const run = (line: string): Promise<string> => stack.run(...line.split(' '));
+
+const isUpload = (line: string): boolean => /^PUT .*oplog\/shop\//.test(line);
+
+async function restoreOrders(name: string, target = {}): Promise<void> {
+  const copy = { namespaces: ['shop.orders'], restoreAs: `shop.${name}`, ...target };
+  await stack.apply(restoreDocument(shop, name, copy));
+  await run(`wait restore ${name} --for Succeeded --timeout 5m`);
+}
 
 async function create(name: string, shape: object): Promise<Database> {
   const db = await Database.create(stack, name, { ...shape, ...COMMON });
@@ -52,21 +63,37 @@ test('a clone from the command line', async () => {
 
 test('a Restore in a document', async () => {
   await insert(shop, 'shop.orders', [2]);
-  const copy = { mongodbResourceRef: { name: 'shop' }, namespaces: ['shop.orders'], restoreAs: 'shop.copy' };
-  await stack.apply(documentOf('Restore', 'copy', copy));
-  await run('wait restore copy --for Succeeded --timeout 5m');
+  await restoreOrders('copy');
   expect(await contents(shop)).toMatchObject({ 'shop.copy': [1, 2] });
 });
 
-test('while uploads hang, the restore is refused, and the position in the refusal works', async () => {
-  const release = proxy.hold((line) => /^PUT .*oplog\/shop\//.test(line));
+test('while uploads hang, a document is refused, and the position in the refusal works', async () => {
+  const release = proxy.hold(isUpload);
   await insert(shop, 'shop.orders', [3]);
-  const copy = 'restore create shop --collection shop.orders --as shop.earlier';
-  const refusal = await run(copy).catch(String);
+  const refusal = await restoreOrders('earlier').catch(String);
   expect(refusal).toContain('the latest writes to shop have not reached BackupStorage s3');
   release();
-  await run(`${copy} --position ${/position (\d+:\d+)/.exec(refusal)?.[1]}`);
+  await restoreOrders('earlier', { oplogPosition: /position (\d+:\d+)/.exec(`${refusal}`)?.[1] });
   expect(await contents(shop)).toMatchObject({ 'shop.earlier': [1, 2] });
+});
+
+test('on a slow link, the command line waits for a long upload while the application keeps writing', async () => {
+  const release = proxy.hold(isUpload, 8 * SECOND);
+  const files = range(64).map((_id) => ({ _id, bytes: String(_id).padEnd(MIB) }));
+  const filesOf = (client: MongoClient) => client.db('shop').collection<(typeof files)[0]>('files');
+  await shop.withClient((client) => filesOf(client).insertMany(files), 'databaseAdmin');
+  const before = proxy.requests.length;
+  await shop.underWrites(() => run('restore clone shop slow --members 1 --no-wait'));
+  expect(proxy.requests.slice(before).filter(({ line }) => isUpload(line)).length).toBeGreaterThan(3);
+  release();
+  const clone = new Database(stack, 'slow', {});
+  await clone.ready();
+  const cloned = await clone.withClient(
+    (client) => filesOf(client).find().sort('_id').toArray(),
+    'databaseAdmin',
+  );
+  expect(isDeepStrictEqual(cloned, files)).toBe(true);
+  await run('delete mongodb slow --yes');
 });
 
 test('a sharded cluster whose other replica set is idle', async () => {

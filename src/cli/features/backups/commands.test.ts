@@ -120,7 +120,8 @@ test("--time latest waits for a deleted database's last writes, and names a way 
     };
     return cli.belay('restore clone orders copy --time latest --no-wait'.split(' '), {
       fetch: async (url, init) => {
-        if (String(url).includes('/backups/good')) return Response.json(backup());
+        if (String(url).endsWith('/latest-writes')) return Response.json({ backup: backup(), done: true });
+        if (String(url).endsWith('/backups/good')) return Response.json(backup());
         if (init?.method === 'POST') sent = init.body;
         return fetch(url, init);
       },
@@ -130,6 +131,30 @@ test("--time latest waits for a deleted database's last writes, and names a way 
   expect(await runWith(1_000)).toMatchObject({ code: 4, err: expect.stringContaining('--position 3600:1') });
   await runWith(3);
   expect(JSON.parse(`${sent}`).spec.dataSource).toEqual({ backup: 'good', oplogPosition: '3602:7' });
+});
+
+test('a clone waits for an upload as long as it makes progress, and for no later write', async () => {
+  const good = await stored('Backup', 'good');
+  const clone = (name: string, positionAt: (request: number) => number): Promise<Ran> => {
+    let requests = 0;
+    return cli.belay(`restore clone orders ${name} --time latest --no-wait`.split(' '), {
+      fetch: async (url, init) => {
+        if (!String(url).includes('/latest-writes')) return fetch(url, init);
+        expect(new URL(String(url)).searchParams.get('until')).toBe(requests === 0 ? null : '3600:50');
+        const increment = positionAt(++requests);
+        const latest = { position: `3600:${increment}`, time: '1970-01-01T01:00:00Z' };
+        const backup = { ...good, status: { ...good?.status, latest } };
+        return Response.json(
+          increment > 50 ? { backup: good, done: true } : { backup, done: false, until: '3600:50' },
+        );
+      },
+    });
+  };
+  expect(await clone('slow', (request) => Math.ceil(request / 7))).toMatchObject({ code: 0 });
+  expect(await clone('stuck', (request) => Math.min(request, 9))).toMatchObject({
+    code: 4,
+    err: expect.stringMatching(/no progress for 2 min.*position 3600:9/s),
+  });
 });
 
 test.each([

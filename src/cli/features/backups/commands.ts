@@ -49,6 +49,7 @@ import {
   onWorkingStorage,
   unsavedOplogFix,
   withLastWrites,
+  withUploadedWrites,
   workingCopy,
 } from './restorePoint.ts';
 
@@ -84,11 +85,7 @@ async function targetOf(context: Context, backup: string, options: Options): Pro
   if (!wantsLatest(options)) return { pointInTime: text(options, 'time'), oplogPosition };
   const namespace = text(options, 'backupNamespace') ?? context.namespace;
   const listed = await withLastWrites(context, namespace, backup);
-  const object = flag(options, 'plan')
-    ? listed
-    : await context.client.call('POST namespaces/{ns}/backups/{name}/latest-writes', {
-        params: { ns: namespace, name: backup },
-      });
+  const object = flag(options, 'plan') ? listed : await withUploadedWrites(context, listed);
   if (object.status?.state === 'Missing')
     throw new BelayError('Refused', `backup ${backup} is Missing, so the end of its oplog is unknown`, {
       retry: 'later',

@@ -1,12 +1,17 @@
 /** Finds the backups and the point that a restore can use. */
 
+import { UPLOAD_WAIT } from '../../../api/backups.ts';
 import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError, ignoring } from '../../../base/error.ts';
 import { type Result, valueOr } from '../../../base/result.ts';
-import { formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { formatDuration, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { readProblemOf } from '../../../model/kinds/storageTypes.ts';
 import { withCommonUids } from '../../../mongodb/plan/protection/backup/catalog/latest.ts';
-import { type Candidate, reachOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import {
+  type Candidate,
+  pendingUploadOf,
+  reachOf,
+} from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, inform, warn } from '../../core/context.ts';
 import { timestampOf } from '../../core/time.ts';
@@ -97,6 +102,38 @@ export async function withLastWrites(
     if (waited >= LISTING_LIMIT) throw new BelayError('Refused', cause, { retry: 'later', fix });
     if (waited === 0 && !quiet) terminal.err(`waiting: ${cause}; ${fix}`);
     await io.sleep(SECOND, new AbortController().signal);
+  }
+}
+
+/** Longer than a storage's request may stay without a byte, so that an upload is tried again. */
+const UPLOAD_IDLE_LIMIT: Millis = 2 * MINUTE;
+
+/** Has the running source upload its writes, and waits for as long as the backup's range grows. */
+export async function withUploadedWrites(
+  context: Context,
+  first: ApiObject<'Backup'>,
+): Promise<ApiObject<'Backup'>> {
+  const { namespace: ns, name } = first.metadata;
+  let [previous, idle] = [first, 0];
+  for (let awaited: string | undefined; ; ) {
+    const { backup, done, until } = await context.client.call(
+      'POST namespaces/{ns}/backups/{name}/latest-writes',
+      {
+        params: { ns, name },
+        query: { until: awaited },
+      },
+    );
+    if (done) return backup;
+    const { cause, fix } = pendingUploadOf(candidateOf(backup));
+    idle = backup.status?.latest?.position === previous.status?.latest?.position ? idle + UPLOAD_WAIT : 0;
+    if (idle >= UPLOAD_IDLE_LIMIT)
+      throw new BelayError(
+        'Refused',
+        `${cause}, and the upload has made no progress for ${formatDuration(idle)}`,
+        { retry: 'later', fix },
+      );
+    inform(context, `waiting: ${cause}; ${fix}`);
+    [previous, awaited] = [backup, until];
   }
 }
 

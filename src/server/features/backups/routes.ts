@@ -4,7 +4,7 @@ import type { ApiDeps } from '../../deps.ts';
 import { type CallOf, type Endpoint, implement } from '../../http/route.ts';
 import { getObject } from '../../objects/objects.ts';
 import { presentList, presentObject } from '../../objects/present.ts';
-import { withLatestWrites } from '../../objects/uploadRequest.ts';
+import { awaitUpload } from '../../objects/uploadRequest.ts';
 import { findDestructiveWrites } from './search.ts';
 import { importAll, present, scan } from './service.ts';
 
@@ -14,8 +14,10 @@ export function backupRoutes(deps: ApiDeps): readonly Endpoint[] {
   return implement(
     { ...BACKUPS, ...OPLOG_SEARCH, ...LATEST_WRITES },
     {
-      archiveLatestWrites: async ({ key }) =>
-        presentObject(await withLatestWrites(deps, await getObject(deps, key('Backup')))),
+      archiveLatestWrites: async ({ key, query }) => {
+        const upload = await awaitUpload(deps, await getObject(deps, key('Backup')), query('until'));
+        return { ...upload, backup: presentObject(upload.backup) };
+      },
       findDestructiveWrites: ({ key, query }) => {
         const collection = query('collection');
         const filter = { all: query('all'), limit: query('limit'), ...(collection && { collection }) };
