@@ -1,7 +1,7 @@
 /** The collections and indexes that a server has now. */
 
 import type { CollectionInfo, Db, MongoClient } from 'mongodb';
-import { NAMESPACE_NOT_FOUND, unless, WHOLE_DEFINITIONS } from '../driver/command.ts';
+import { NAMESPACE_NOT_FOUND, timeLimit, unless, WHOLE_DEFINITIONS } from '../driver/command.ts';
 import type { Stored } from './collectionKind.ts';
 import { rawDocuments } from './cursor.ts';
 import { indexesByName, withoutSimpleCollation } from './indexes.ts';
@@ -11,13 +11,11 @@ import type { Fields, RawDocument } from './rawDocument.ts';
 
 type Located = Pick<Stored, 'name'> & Partial<Stored>;
 
-const BOUNDED = { timeoutMS: CATALOG_TIMEOUT };
-
 export async function applicationDatabases(client: MongoClient): Promise<string[]> {
   const { databases } = await client
     .db()
     .admin()
-    .listDatabases({ nameOnly: true, ...BOUNDED });
+    .listDatabases({ nameOnly: true, ...timeLimit(CATALOG_TIMEOUT) });
   return databases.map(({ name }) => name).filter(isApplicationDatabase);
 }
 
@@ -31,7 +29,9 @@ export async function* applicationCatalog(
   client: MongoClient,
 ): AsyncGenerator<CollectionInfo & { readonly db: string }> {
   for (const db of await applicationDatabases(client)) {
-    const listing = client.db(db).listCollections({}, { ...WHOLE_DEFINITIONS, ...BOUNDED });
+    const listing = client
+      .db(db)
+      .listCollections({}, { ...WHOLE_DEFINITIONS, ...timeLimit(CATALOG_TIMEOUT) });
     for (const listed of await listing.toArray()) yield { ...listed, db };
   }
 }

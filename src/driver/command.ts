@@ -1,4 +1,11 @@
-import { type Document, MongoError, MongoServerError } from 'mongodb';
+import {
+  type BSONSerializeOptions,
+  type Document,
+  MongoError,
+  MongoOperationTimeoutError,
+  MongoServerError,
+} from 'mongodb';
+import { formatDuration, MINUTE, type Millis } from '../base/units.ts';
 import { NoResponse } from '../system/clock.ts';
 import { isTemporaryCode } from './errorCodes.ts';
 
@@ -8,6 +15,18 @@ export type Ask = (database: string, command: Document) => Promise<Document>;
 export const LOCAL = { readConcern: { level: 'local' } } as const;
 /** Without a time limit of its own. */
 export const MAJORITY = { writeConcern: { w: 'majority' } } as const;
+
+/**
+ * The option that limits one operation from now on, including its wait for a connection. It closes the connection of an
+ * unanswered request, except that of a cursor's `getMore`. The driver ignores its own option `timeoutMS`.
+ */
+export function timeLimit(limit: Millis = MINUTE): BSONSerializeOptions & { readonly signal: AbortSignal } {
+  const abort = new AbortController();
+  const expire = (): void =>
+    abort.abort(new MongoOperationTimeoutError(`no response within ${formatDuration(limit)}`));
+  setTimeout(expire, limit).unref();
+  return { signal: abort.signal };
+}
 
 export const USER_NOT_FOUND = 11;
 export const NAMESPACE_NOT_FOUND = 26;

@@ -1,4 +1,5 @@
 /** What Belay must report when a replica set loses its majority, on any platform and during any activity. */
+
 import { appendFileSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -6,6 +7,7 @@ import type { MongoClient, MongoClientOptions } from 'mongodb';
 import type { ExpectStatic } from 'vitest';
 import { MINUTE, SECOND } from '../../src/base/units.ts';
 import { objectPath } from '../../src/cli/core/connection/client.ts';
+import { timeLimit } from '../../src/driver/command.ts';
 import type { MongoDBStatus } from '../../src/model/index.ts';
 import type { Alert } from '../../src/protocol/notifications.ts';
 import { GROUP_WAIT, RESOLVE_AFTER } from '../../src/server/features/notifications/limits.ts';
@@ -115,10 +117,10 @@ class Observer {
   async serves(request: 'write' | 'read'): Promise<boolean> {
     const send = async (): Promise<unknown> => {
       this.#client ??= await this.#outage.connect({ serverSelectionTimeoutMS: REQUEST_LIMIT });
-      const probes = this.#client.db('live').collection('probes', { timeoutMS: REQUEST_LIMIT });
+      const probes = this.#client.db('live').collection('probes');
       return request === 'write'
-        ? probes.insertOne({}, { writeConcern: { w: 'majority' } })
-        : probes.findOne({}, { readPreference: 'secondaryPreferred' });
+        ? probes.insertOne({}, { writeConcern: { w: 'majority' }, ...timeLimit(REQUEST_LIMIT) })
+        : probes.findOne({}, { readPreference: 'secondaryPreferred', ...timeLimit(REQUEST_LIMIT) });
     };
     const failure = await send().then(() => null, String);
     this.note(request, failure ?? 'succeeds');

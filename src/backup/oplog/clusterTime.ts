@@ -1,6 +1,8 @@
 /** Moves on a cluster time that stands still, as it does after a clock was ahead until the time of day reaches it. */
+
 import { Binary, Long, type MongoClient, Timestamp } from 'mongodb';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { timeLimit } from '../../driver/command.ts';
 
 const COMMAND_LIMIT: Millis = 5 * SECOND;
 
@@ -14,7 +16,7 @@ export async function endSecond(client: MongoClient, second: Millis): Promise<vo
   const signature = { hash: new Binary(Buffer.alloc(20)), keyId: Long.ZERO };
   await client.withSession((session) => {
     session.advanceClusterTime({ clusterTime, signature });
-    return client.db('admin').command({ ping: 1 }, { session, timeoutMS: COMMAND_LIMIT });
+    return client.db('admin').command({ ping: 1 }, { session, ...timeLimit(COMMAND_LIMIT) });
   });
 }
 
@@ -22,6 +24,6 @@ export async function endSecond(client: MongoClient, second: Millis): Promise<vo
 export const endLastSecond = (client: MongoClient): Promise<void> =>
   client
     .db('admin')
-    .command({ hello: 1 }, { timeoutMS: COMMAND_LIMIT })
+    .command({ hello: 1 }, timeLimit(COMMAND_LIMIT))
     .then(({ lastWrite }) => endSecond(client, lastWrite.opTime.ts.t * SECOND))
     .catch(() => {});

@@ -1,10 +1,12 @@
 /** Finds a PBM installation that Belay did not make. Its configuration has storage credentials, which are never read. */
-import type { Document, MongoClient } from 'mongodb';
-import { SECOND } from '../../base/units.ts';
-import type { ExistingPbm } from '../../protocol/pbm/commands.ts';
-import { READ } from '../settings/options.ts';
 
-const QUICK_READ = { ...READ, timeoutMS: 10 * SECOND };
+import type { Document, MongoClient } from 'mongodb';
+import { type Millis, SECOND } from '../../base/units.ts';
+import { timeLimit } from '../../driver/command.ts';
+import type { ExistingPbm } from '../../protocol/pbm/commands.ts';
+import { memberRead } from '../settings/options.ts';
+
+const READ_LIMIT: Millis = 10 * SECOND;
 const MOST_AGENTS = 50;
 const STORAGE_TYPES = ['filesystem', 's3', 'minio', 'gcs', 'azure', 'oss', 'oci'];
 const LOCATION_FIELDS = ['path', 'bucket', 'container', 'prefix'];
@@ -16,13 +18,13 @@ export async function readExistingPbm(client: MongoClient): Promise<ExistingPbm 
   const projection = Object.fromEntries(['pitr.enabled', 'storage.type', ...fields].map((name) => [name, 1]));
   const config = await admin
     .collection('pbmConfig')
-    .findOne({ profile: { $ne: true } }, { ...QUICK_READ, projection });
+    .findOne({ profile: { $ne: true } }, { ...memberRead(READ_LIMIT), projection });
   if (config === null) return null;
   const { type = 'an unknown storage', [type]: storage = {} } = config['storage'] ?? {};
   const location = LOCATION_FIELDS.flatMap((field) => storage[field] || []).join('/');
   const agents = await admin
     .collection('pbmAgents')
-    .find({}, { ...QUICK_READ, projection: { n: 1 }, sort: { n: 1 }, limit: MOST_AGENTS })
+    .find({}, { ...memberRead(READ_LIMIT), projection: { n: 1 }, sort: { n: 1 }, limit: MOST_AGENTS })
     .toArray();
   return {
     storage: type === 'filesystem' ? location : `${type} ${location}`.trim(),
@@ -44,7 +46,7 @@ export async function foreignPbmAgents(primary: MongoClient, ownUser: RegExp): P
         { $match: { appName: 'pbm-agent', 'effectiveUsers.user': { $exists: true, $not: ownUser } } },
         { $project: { client: 1 } },
       ],
-      { timeoutMS: QUICK_READ.timeoutMS },
+      timeLimit(READ_LIMIT),
     )
     .toArray();
   const addresses = connections.map(({ client }) => String(client).replace(/:\d+$/, ''));

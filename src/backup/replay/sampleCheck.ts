@@ -1,17 +1,15 @@
 /** Compares a sample of the replayed oplog with the restored data of one replica set. */
 
 import type { MongoClient } from 'mongodb';
-import { formatMoment, MINUTE } from '../../base/units.ts';
+import { formatMoment } from '../../base/units.ts';
 import { publicName, type Stored, storedAs } from '../../collections/collectionKind.ts';
 import { rawDocuments } from '../../collections/cursor.ts';
 import { idFrom, isQueryable } from '../../collections/ids.ts';
 import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { RawDocument } from '../../collections/rawDocument.ts';
-import { WHOLE_DEFINITIONS } from '../../driver/command.ts';
+import { timeLimit, WHOLE_DEFINITIONS } from '../../driver/command.ts';
 import { inBatches } from '../storage/files.ts';
 import { type OplogSample, type SampledDocument, sameValue } from './sample.ts';
-
-const BOUNDED = { timeoutMS: MINUTE };
 
 export interface CollectionName {
   readonly db: string;
@@ -48,10 +46,10 @@ async function differenceOf(
 async function inspect(client: MongoClient, { db, name }: CollectionName): Promise<Checked | null> {
   const [info] = await client
     .db(db)
-    .listCollections({ name }, { ...WHOLE_DEFINITIONS, ...BOUNDED })
+    .listCollections({ name }, { ...WHOLE_DEFINITIONS, ...timeLimit() })
     .toArray();
   if (!info?.info?.uuid) return null;
-  const indexes = await client.db(db).collection(name).listIndexes(BOUNDED).toArray();
+  const indexes = await client.db(db).collection(name).listIndexes(timeLimit()).toArray();
   const deletesItself =
     Boolean(info.options?.['capped']) ||
     [info.options, ...indexes].some((options) => options?.expireAfterSeconds !== undefined);
@@ -60,7 +58,7 @@ async function inspect(client: MongoClient, { db, name }: CollectionName): Promi
 
 /** Whether this shard has deleted orphaned documents since it started. */
 async function hasDeletedRanges(client: MongoClient): Promise<boolean> {
-  const { shardingStatistics: counts } = await client.db('admin').command({ serverStatus: 1 }, BOUNDED);
+  const { shardingStatistics: counts } = await client.db('admin').command({ serverStatus: 1 }, timeLimit());
   return Number(counts?.countDocsDeletedByRangeDeleter ?? counts?.countDocsDeletedOnDonor) > 0;
 }
 

@@ -1,6 +1,8 @@
 /** The settings that a database replicates in `config`, and the commands that set them. */
+
 import { BSON, type Document, type MongoClient, type Timestamp } from 'mongodb';
-import { MINUTE, SECOND } from '../../base/units.ts';
+import { SECOND } from '../../base/units.ts';
+import { timeLimit } from '../../driver/command.ts';
 import { type ClusterSettings, DEFAULT_CONCERNS } from '../../protocol/databaseSettings.ts';
 
 export const CLUSTER_COLLECTIONS = ['settings', 'clusterParameters', 'shards'] as const;
@@ -26,7 +28,7 @@ export async function readClusterDocuments(
       .db('config')
       .command(
         { find, batchSize: 100_000, singleBatch: true, readConcern },
-        { promoteValues: false, readPreference: 'primaryPreferred', timeoutMS: MINUTE },
+        { promoteValues: false, readPreference: 'primaryPreferred', ...timeLimit() },
       );
     return reply['cursor'].firstBatch;
   };

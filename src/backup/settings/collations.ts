@@ -2,7 +2,7 @@
 import type { Document, MongoClient } from 'mongodb';
 import { publicName } from '../../collections/collectionKind.ts';
 import { type CollatedObject, type CollationUse, LISTED_COLLATED } from '../../model/mongodb/collation.ts';
-import { ask, READ } from './options.ts';
+import { ask, memberRead } from './options.ts';
 
 /** The simple collation has no version. */
 const VERSIONS = ['collation.version', 'md.options.collation.version', 'md.indexes.spec.collation.version'];
@@ -38,7 +38,7 @@ function objectsOf({ db, name, md }: Document): readonly CollatedObject[] {
 export async function readCollations(client: MongoClient): Promise<CollationUse> {
   const explain = { find: 'system.version', collation: { locale: 'en' } };
   const { queryPlanner } = await ask(client, { explain, verbosity: 'queryPlanner' });
-  const objects = (await client.db('admin').aggregate(PIPELINE, READ).toArray()).flatMap(objectsOf);
+  const objects = (await client.db('admin').aggregate(PIPELINE, memberRead()).toArray()).flatMap(objectsOf);
   return {
     icu: Number.parseInt(queryPlanner.collation.version, 10),
     objects: objects.slice(0, LISTED_COLLATED),

@@ -16,7 +16,7 @@ import { oplogEdge } from '../../driver/oplog.ts';
 import { BACKUP_ROLE } from '../../model/kinds/roleRules.ts';
 import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
 import { normalised } from './cluster.ts';
-import { READ } from './options.ts';
+import { memberRead } from './options.ts';
 
 /** By key: a scope, a tab and a name. The scope is the database of a collection, or the namespace of a document. */
 export type Digests = Readonly<Record<string, string>>;
@@ -92,7 +92,7 @@ export async function readContents(client: MongoClient): Promise<Contents> {
   }
   for (const [namespace, ignored] of Object.entries(DOCUMENTS)) {
     const [db, collection] = splitNamespace(namespace);
-    for await (const document of client.db(db).collection(collection).find({}, READ)) {
+    for await (const document of client.db(db).collection(collection).find({}, memberRead())) {
       const fields = Object.entries(document).filter(([field]) => !ignored.includes(field));
       const key = documentKey(namespace, document._id);
       if (!MANAGED.test(key)) digests[key] = digest(normalised(Object.fromEntries(fields)));
@@ -144,7 +144,7 @@ export async function changedSince(
   // Few entries match, so one batch can scan the whole oplog.
   for await (const entry of readEntries(client, filter, { timeout: HOUR }))
     for (const key of changedBy(entry)) changed.add(key);
-  return (await oplogEdge(client, 'oldest', READ))?.ts.lessThanOrEqual(since) ? changed : null;
+  return (await oplogEdge(client, 'oldest', memberRead()))?.ts.lessThanOrEqual(since) ? changed : null;
 }
 
 function describe(key: string): string {

@@ -1,7 +1,8 @@
 /** Reads the options in effect on a member, which commands may have changed since it started. */
 
-import type { Document, MongoClient } from 'mongodb';
-import { MIB, MINUTE } from '../../base/units.ts';
+import type { Document, FindOptions, MongoClient } from 'mongodb';
+import { MIB, MINUTE, type Millis } from '../../base/units.ts';
+import { LOCAL, timeLimit } from '../../driver/command.ts';
 import { OPLOG, STORAGE_STATS } from '../../driver/oplog.ts';
 import { VALUE_NOT_RECORDED } from '../../model/kinds/databaseSettings.ts';
 import { WATCHDOG_OPTION } from '../../model/kinds/watchdog.ts';
@@ -11,15 +12,15 @@ import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
 import { optionOfParameter, RUNTIME_PARAMETERS } from '../../model/mongodb/runtimeSettings.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../model/mongodb/serverOptions.ts';
 
-/** For a long read on a primary or a secondary. */
-export const READ = {
+/** The options of a read on a primary or a secondary. */
+export const memberRead = (limit: Millis = 10 * MINUTE): FindOptions => ({
+  ...LOCAL,
+  ...timeLimit(limit),
   readPreference: 'primaryPreferred',
-  readConcern: { level: 'local' },
-  timeoutMS: 10 * MINUTE,
-} as const;
+});
 
 export const ask = (client: MongoClient, command: Document, db = 'admin'): Promise<Document> =>
-  client.db(db).command(command, { readPreference: 'primaryPreferred', timeoutMS: MINUTE });
+  client.db(db).command(command, { readPreference: 'primaryPreferred', ...timeLimit() });
 
 /** Text may be a password, unless the option is known to be harmless. */
 export const recordedValue = (name: string, value: unknown): string | number | boolean =>

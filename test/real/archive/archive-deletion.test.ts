@@ -1,8 +1,10 @@
 /** The suspension, deletion and return of a database with a recovery window. PBM cannot be installed. */
+
 import { once } from 'node:events';
 import { globSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { timeLimit } from '../../../src/driver/command.ts';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { archivedWrites, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
@@ -45,7 +47,7 @@ test('the stop of the only member archives every write that was acknowledged wit
     const writes = client.db('live').collection<{ _id: string }>('writes', { writeConcern: { w: 1 } });
     const write = async (): Promise<void> => {
       for (let n = 0; ; n++, await sleep(5)) {
-        await writes.insertOne({ _id: `${n}` }, { timeoutMS: 5_000 });
+        await writes.insertOne({ _id: `${n}` }, timeLimit(5_000));
         acknowledged.push(`${n}`);
       }
     };

@@ -9,7 +9,7 @@ import {
 } from 'mongodb';
 import { SECOND } from '../../../src/base/units.ts';
 import type { Entry, Server } from './replicaSet.ts';
-import { after, request, until, world } from './world.ts';
+import { request, until, world } from './world.ts';
 
 const refusal = (code: number) => new MongoServerError({ code, message: `error ${code}` });
 const closed = () => new MongoNetworkError('connection closed');
@@ -92,13 +92,12 @@ const COMMANDS: Readonly<Record<string, (server: Server, command: Document) => D
 
 export function clientOf(server: Server) {
   const pending = new Set<(error: Error) => void>();
-  const send = <T>(what: string, { timeoutMS }: Document, effect: () => T): Promise<T> =>
+  const send = <T>(what: string, { signal }: Document, effect: () => T): Promise<T> =>
     new Promise((resolve, reject) => {
-      const cancel = after(timeoutMS, () => reject(timedOut()));
+      signal.addEventListener('abort', () => reject(signal.reason));
       const ending =
         <V>(settle: (value: V) => void) =>
         (value: V) => {
-          cancel();
           pending.delete(reject);
           settle(value);
         };

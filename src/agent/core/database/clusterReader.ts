@@ -1,10 +1,9 @@
 /** Reads from a sharded cluster through its router, and from the primaries of its shards. */
+
 import type { Document, FindOptions, MongoClient } from 'mongodb';
-import { MINUTE } from '../../../base/units.ts';
+import { timeLimit } from '../../../driver/command.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { dropClient, internalLogin, memberEndpoint, openClient } from './mongo.ts';
-
-export const BOUNDED = { timeoutMS: MINUTE };
 
 export const readConfig = (
   client: MongoClient,
@@ -15,7 +14,7 @@ export const readConfig = (
   client
     .db('config')
     .collection(collection)
-    .find(filter, { readConcern: { level: 'majority' }, ...BOUNDED, ...options })
+    .find(filter, { readConcern: { level: 'majority' }, ...timeLimit(), ...options })
     .toArray();
 
 export class ClusterReader {
@@ -33,7 +32,7 @@ export class ClusterReader {
   primaryOf({ _id, host }: Document): Promise<MongoClient> {
     const ifPrimary = async (peer: string, attempt: number): Promise<MongoClient> => {
       const client = this.#open(peer, attempt);
-      if ((await client.db('admin').command({ hello: 1 }, BOUNDED))['isWritablePrimary']) return client;
+      if ((await client.db('admin').command({ hello: 1 }, timeLimit()))['isWritablePrimary']) return client;
       throw new Error(`${peer} is not the primary`);
     };
     const peers = String(host).replace(/^.*\//, '').split(',');

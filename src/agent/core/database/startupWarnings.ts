@@ -1,5 +1,6 @@
 import type { MongoClient } from 'mongodb';
 import { SECOND } from '../../../base/units.ts';
+import { timeLimit } from '../../../driver/command.ts';
 
 const MAX_WARNINGS = 20;
 const MAX_LENGTH = 400;
@@ -11,7 +12,7 @@ export interface StartupWarning {
 
 /** The warnings that a server logged when it started, with their attributes. */
 export async function readStartupWarnings(client: MongoClient): Promise<readonly StartupWarning[]> {
-  const { log } = await client.db('admin').command({ getLog: 'startupWarnings' }, { timeoutMS: 10 * SECOND });
+  const { log } = await client.db('admin').command({ getLog: 'startupWarnings' }, timeLimit(10 * SECOND));
   return (log as readonly string[]).slice(0, MAX_WARNINGS).map((line) => {
     const { id, msg, attr = {} } = JSON.parse(line);
     const details = Object.entries(attr).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);

@@ -1,8 +1,10 @@
 /** Finds out whether a user can write to a member, without changing its data or adding to its oplog. */
+
 import { type Document, type MongoClient, ObjectId } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
 import type { Secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { timeLimit } from '../../../driver/command.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { ClientPool, endpointOf, internalLogin, refusal } from './mongo.ts';
 
@@ -70,7 +72,7 @@ export class WriteProbe {
 
     // MongoDB applies a write block only to a write that changes something.
     const blocks = internal.db('config').collection('user_writes_critical_sections');
-    if ((await blocks.findOne({ blockUserWrites: true }, { timeoutMS: LIMIT })) !== null)
+    if ((await blocks.findOne({ blockUserWrites: true }, timeLimit(LIMIT))) !== null)
       return { kind: 'failed', message: 'writes are blocked with setUserWriteBlockMode' };
 
     const own = password === null ? internal : this.#clients.get(endpointOf(config), { user, db, password });
@@ -87,4 +89,4 @@ export class WriteProbe {
 }
 
 const command = (client: MongoClient, db: string, body: Document): Promise<Document> =>
-  client.db(db).command(body, { timeoutMS: LIMIT });
+  client.db(db).command(body, timeLimit(LIMIT));

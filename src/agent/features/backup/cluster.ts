@@ -1,6 +1,8 @@
 /** A member's connections to the primaries of its database, with its own login. */
+
 import type { Document, FindOptions, MongoClient, Timestamp } from 'mongodb';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { timeLimit } from '../../../driver/command.ts';
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import {
@@ -11,7 +13,7 @@ import {
   openClient,
 } from '../../core/database/mongo.ts';
 
-const BOUNDED = { timeoutMS: 10 * SECOND };
+const READ_LIMIT: Millis = 10 * SECOND;
 
 interface Member {
   readonly config: () => MemberGoalConfig | null;
@@ -74,7 +76,7 @@ export class Cluster {
   }
 
   hello(): Promise<Document> {
-    return this.primary().db('admin').command({ hello: 1 }, BOUNDED);
+    return this.primary().db('admin').command({ hello: 1 }, timeLimit(READ_LIMIT));
   }
 
   /** Runs `work` with a new client of the member at `host:port`. */
@@ -87,7 +89,7 @@ export class Cluster {
     this.#signal.addEventListener('abort', close);
     // An index build has no time limit, so a second connection notices a frozen server.
     const admin = client.db('admin');
-    const ping = (): unknown => admin.command({ ping: 1 }, { timeoutMS: 2 * MINUTE }).catch(close);
+    const ping = (): unknown => admin.command({ ping: 1 }, timeLimit(2 * MINUTE)).catch(close);
     const watchdog = setInterval(ping, MINUTE).unref();
     return work(client).finally(() => {
       clearInterval(watchdog);
@@ -100,7 +102,7 @@ export class Cluster {
   async withPrimary<T>(replicaSet: string, work: (client: MongoClient) => Promise<T>): Promise<T> {
     const ifPrimary = (host: string): Promise<string> =>
       this.withMember(host, async (client) => {
-        const hello = await client.db('admin').command({ hello: 1 }, BOUNDED);
+        const hello = await client.db('admin').command({ hello: 1 }, timeLimit(READ_LIMIT));
         return hello['isWritablePrimary'] ? host : Promise.reject();
       });
     const hosts = await this.#hostsOf(replicaSet);
@@ -139,6 +141,6 @@ export class Cluster {
 
   #findInConfig<T extends Document>(name: string, filter = {}, options: FindOptions = {}): Promise<T[]> {
     const collection = this.primary().db('config').collection(name);
-    return collection.find<T>(filter, { ...BOUNDED, ...options }).toArray();
+    return collection.find<T>(filter, { ...timeLimit(READ_LIMIT), ...options }).toArray();
   }
 }

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { BSON, type Db, type Document } from 'mongodb';
 import { formatDuration, type Millis, SECOND } from '../../../base/units.ts';
-import { codeOf } from '../../../driver/command.ts';
+import { codeOf, timeLimit } from '../../../driver/command.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import type { CommandOf, CommandOutcome } from '../../../protocol/goalConfig.ts';
 import { bounded, NoResponse, OBSERVE_TIMEOUT, systemClock } from '../../../system/clock.ts';
@@ -108,7 +108,7 @@ export async function sendStepDown(
   primary: Db,
   { forSeconds, catchUpSeconds }: Pick<CommandOf<'stepDown'>, 'forSeconds' | 'catchUpSeconds'>,
 ): Promise<CommandOutcome> {
-  await primary.command({ ping: 1 }, { timeoutMS: OBSERVE_TIMEOUT });
+  await primary.command({ ping: 1 }, timeLimit(OBSERVE_TIMEOUT));
   const limit = catchUpSeconds * SECOND + STEP_DOWN_MARGIN;
   const reply = primary.command({ replSetStepDown: forSeconds, secondaryCatchUpPeriodSecs: catchUpSeconds });
   try {

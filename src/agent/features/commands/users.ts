@@ -1,9 +1,10 @@
 /** Users and roles: the first one through the localhost exception, then everything else by the user administrator. */
+
 import { createHash, createHmac, pbkdf2, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import type { Db, Document, UpdateResult } from 'mongodb';
 import type { Secret } from '../../../base/secret.ts';
-import { ROLE_EXISTS, USER_NOT_FOUND, unless } from '../../../driver/command.ts';
+import { ROLE_EXISTS, timeLimit, USER_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { parseUserCredentials, SCRAM, type ScramCredentials } from '../../../model/mongodb/scram.ts';
 import type {
   CommandOf,
@@ -12,7 +13,7 @@ import type {
   ManagedRole,
   ManagedUser,
 } from '../../../protocol/goalConfig.ts';
-import { BOUNDED, ClusterReader } from '../../core/database/clusterReader.ts';
+import { ClusterReader } from '../../core/database/clusterReader.ts';
 import { admin, type Connection, done, notPrimary, tryLogin } from '../../core/database/commandContext.ts';
 import { internalLogin, mayHaveHappened, refusal } from '../../core/database/mongo.ts';
 import { type Refusal, refused } from '../../core/database/refusals.ts';
@@ -269,7 +270,11 @@ async function storeCredentials(
   const write = (adminDb: Db): Promise<UpdateResult> =>
     adminDb
       .collection<{ _id: string }>('system.users')
-      .updateOne({ _id: key(user) }, { $set: { credentials } }, { writeConcern: { w: 'majority' } });
+      .updateOne(
+        { _id: key(user) },
+        { $set: { credentials } },
+        { writeConcern: { w: 'majority' }, ...timeLimit() },
+      );
   const needsMember = 'config' in context && !(await mayWriteUsers(db));
   const { matchedCount } = await (needsMember ? asMember(context, write) : write(db));
   await db.command({ invalidateUserCache: 1 });
@@ -296,9 +301,9 @@ async function asMember<T>(
   if (config.product !== 'mongos') return work(admin(context, internalLogin(config)));
   const cluster = new ClusterReader(config);
   try {
-    const { map } = await cluster.router.db('admin').command({ getShardMap: 1 }, BOUNDED);
+    const { map } = await cluster.router.db('admin').command({ getShardMap: 1 }, timeLimit());
     const primary = await cluster.primaryOf({ _id: 'the config servers', host: map.config });
-    return await work(primary.db('admin', BOUNDED));
+    return await work(primary.db('admin'));
   } finally {
     cluster.close();
   }

@@ -1,4 +1,5 @@
 /** Reads the result of a restore back from a primary or a router. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Document, type MongoClient, MongoOperationTimeoutError } from 'mongodb';
 import { DDL_COORDINATORS } from '../../../backup/oplog/breaks.ts';
@@ -9,7 +10,7 @@ import {
   readClusterDocuments,
 } from '../../../backup/settings/cluster.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { codeOf } from '../../../driver/command.ts';
+import { codeOf, timeLimit } from '../../../driver/command.ts';
 import type { ListedShard, RestoreCheck } from '../../../protocol/databaseSettings.ts';
 import type { CommandOutcome, DatabaseCommand, MemberRole } from '../../../protocol/goalConfig.ts';
 import { abortable } from '../../../system/clock.ts';
@@ -77,7 +78,7 @@ export async function checkMetadata(
 ): Promise<RestoreCheck> {
   const found: Document[] = [];
   const unfinished: string[] = [];
-  const deadline = performance.now() + METADATA_LIMIT;
+  const { signal } = timeLimit(METADATA_LIMIT);
   for (const namespace of namespaces.length === 0 ? ['admin.*'] : namespaces) {
     const [db, collection] = namespace.split(/\.(.*)/s);
     const command = {
@@ -85,9 +86,8 @@ export async function checkMetadata(
       ...(resumes && { checkIndexes: true }),
       cursor: {},
     };
-    const timeoutMS = Math.max(1, Math.round(deadline - performance.now()));
     try {
-      found.push(...(await client.db(db).runCursorCommand(command, { timeoutMS }).toArray()));
+      found.push(...(await abortable(client.db(db).runCursorCommand(command).toArray(), signal)));
     } catch (error) {
       // After an error, the restore would repeat the check forever, with writes blocked.
       if (error instanceof MongoOperationTimeoutError) {
@@ -142,7 +142,7 @@ export function shardDifferences(
 async function awaitResumed(client: MongoClient): Promise<readonly string[]> {
   const read = async (): Promise<readonly string[]> => {
     const ids: string[] = [];
-    const options = { projection: { _id: 1 }, readConcern: { level: 'local' }, timeoutMS: MINUTE } as const;
+    const options = { projection: { _id: 1 }, readConcern: { level: 'local' }, ...timeLimit() } as const;
     for (const name of UNFINISHED)
       for await (const { _id } of client.db('config').collection(name).find({}, options))
         ids.push(JSON.stringify([name, _id]));
@@ -160,7 +160,7 @@ async function check(client: MongoClient, role: MemberRole, command: Command): P
   const { config, cluster } = command;
   const differences: string[] = [];
   if (config !== undefined) {
-    const reply = await client.db('admin').command({ replSetGetConfig: 1 }, { timeoutMS: MINUTE });
+    const reply = await client.db('admin').command({ replSetGetConfig: 1 }, timeLimit());
     differences.push(...configDifferences(config, reply['config']));
   }
   if (cluster !== undefined) {
@@ -169,7 +169,7 @@ async function check(client: MongoClient, role: MemberRole, command: Command): P
       differences.push(`${key} is ${describeValue(actual[key])} instead of ${describeValue(cluster[key])}`);
   }
   if (command.shards !== undefined) {
-    const reply = await client.db('admin').command({ listShards: 1 }, { timeoutMS: MINUTE });
+    const reply = await client.db('admin').command({ listShards: 1 }, timeLimit());
     differences.push(...shardDifferences(command.shards, reply['shards']));
   }
   if (command.resumes && role !== 'router') differences.push(...(await awaitResumed(client)));

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { Secret } from '../../../base/secret.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
-import { USER_NOT_FOUND, unless } from '../../../driver/command.ts';
+import { timeLimit, USER_NOT_FOUND, unless } from '../../../driver/command.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { MigrationJob } from '../../../protocol/migration.ts';
 import { dropClient, memberEndpoint, openClient } from '../../core/database/mongo.ts';
@@ -100,7 +100,7 @@ export class Target {
       const router = openClient(memberEndpoint(this.#config, address), as);
       return router
         .db('admin')
-        .command({ invalidateUserCache: 1 }, { timeoutMS: 5 * SECOND })
+        .command({ invalidateUserCache: 1 }, timeLimit(5 * SECOND))
         .finally(() => dropClient(router));
     });
     await Promise.allSettled(refreshes);

@@ -1,6 +1,8 @@
 /** The connections of a rehearsal to the live members. */
+
 import type { MongoClient } from 'mongodb';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { timeLimit } from '../../../driver/command.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { dropClient, internalLogin, memberEndpoint, openClient } from '../../core/database/mongo.ts';
@@ -60,7 +62,7 @@ export async function endSamplingEverywhere(config: MemberGoalConfig): Promise<v
   const client = connect(config);
   const reply = await client
     .db('admin')
-    .command({ replSetGetConfig: 1 }, { timeoutMS: END_LIMIT })
+    .command({ replSetGetConfig: 1 }, timeLimit(END_LIMIT))
     .finally(() => dropClient(client));
   const members: readonly { readonly host: string }[] = reply['config'].members;
   await Promise.allSettled(members.map(({ host }) => endSamplingOn(config, { peer: host })));

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Document, MongoClient } from 'mongodb';
 import { type Bytes, KIB, MIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { isApplicationDatabase } from '../../../collections/namespace.ts';
-import { type Ask, codeOf } from '../../../driver/command.ts';
+import { type Ask, codeOf, timeLimit } from '../../../driver/command.ts';
 import { STORAGE_STATS } from '../../../driver/oplog.ts';
 import {
   closingFilter,
@@ -38,7 +38,7 @@ const WIRE_VERSION_8_0 = 25;
 export const askOf =
   (client: MongoClient): Ask =>
   (database, command) =>
-    client.db(database).command(command, { timeoutMS: COMMAND_LIMIT, bsonRegExp: true });
+    client.db(database).command(command, { ...timeLimit(COMMAND_LIMIT), bsonRegExp: true });
 
 export interface ServerState {
   readonly now: Millis;

@@ -1,9 +1,11 @@
 /** Brings the copy up to date from a member's oplog, so that it has the documents and indexes that the samples have used. */
+
 import { Long, type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
 import { readEntries } from '../../../collections/oplog/live.ts';
 import type { RawDocument } from '../../../collections/rawDocument.ts';
+import { timeLimit } from '../../../driver/command.ts';
 import { OPLOG, oplogEdge, oplogOf } from '../../../driver/oplog.ts';
 import type { LiveMember } from '../profiler/members.ts';
 
@@ -21,7 +23,7 @@ export async function findOplogSource(
   members: readonly LiveMember[],
   last: Cursor,
 ): Promise<OplogSource | undefined> {
-  const options = { projection: { ts: 1 }, timeoutMS: PROBE_TIMEOUT };
+  const options = { projection: { ts: 1 }, ...timeLimit(PROBE_TIMEOUT) };
   const probe = async ({ client }: LiveMember): Promise<readonly OplogSource[]> => {
     const entry = await oplogOf(client).findOne(
       { ts: new Timestamp(last.ts), t: Long.fromBigInt(last.term) },
@@ -37,7 +39,7 @@ export async function findOplogSource(
 
 /** The disk space of a member's oplog since that time, if the writes were even. Zero if no oplog reaches back that far. */
 export function storedSince(members: readonly LiveMember[], time: Millis): Promise<Bytes> {
-  const options = { timeoutMS: PROBE_TIMEOUT };
+  const options = timeLimit(PROBE_TIMEOUT);
   const probe = async ({ client }: LiveMember): Promise<Bytes> => {
     const first = Number((await oplogEdge(client, 'oldest', options))?.ts.t) * SECOND;
     const last = Number((await oplogEdge(client, 'newest', options))?.ts.t) * SECOND;

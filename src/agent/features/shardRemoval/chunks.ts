@@ -1,9 +1,11 @@
 /** The chunks on the shards that leave, and why the balancer may not move them. MongoDB's own reply names no cause. */
+
 import type { Document, MongoClient } from 'mongodb';
 import { rawDocuments } from '../../../collections/cursor.ts';
 import type { Fields } from '../../../collections/rawDocument.ts';
+import { timeLimit } from '../../../driver/command.ts';
 import { type DrainFacts, MAX_LISTED } from '../../../protocol/shardRemoval.ts';
-import { BOUNDED, type ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
+import { type ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
 
 /** The documents of `config.collections` with chunks on the shard, with the added fields `chunks` and `jumbo`. */
 export async function collectionsOn(router: MongoClient, shard: string): Promise<Document[]> {
@@ -11,7 +13,7 @@ export async function collectionsOn(router: MongoClient, shard: string): Promise
     { $match: { shard } },
     { $group: { _id: '$uuid', chunks: { $sum: 1 }, jumbo: { $max: '$jumbo' } } },
   ];
-  const groups = await router.db('config').collection('chunks').aggregate(pipeline, BOUNDED).toArray();
+  const groups = await router.db('config').collection('chunks').aggregate(pipeline, timeLimit()).toArray();
   const counts = new Map(groups.map(({ _id, ...count }) => [String(_id), count]));
   const found = await readConfig(router, 'collections', { uuid: { $in: groups.map(({ _id }) => _id) } });
   return found.map((collection) => ({ ...collection, ...counts.get(String(collection['uuid'])) }));
@@ -24,7 +26,7 @@ export async function strandedZones(
 ): Promise<readonly string[]> {
   const zonesOf = (shards: readonly Document[]): string[] => shards.flatMap(({ tags = [] }) => tags);
   const tag = { $in: zonesOf(leaving), $nin: zonesOf(staying) };
-  return (await router.db('config').collection('tags').distinct('tag', { tag }, BOUNDED)).slice(
+  return (await router.db('config').collection('tags').distinct('tag', { tag }, timeLimit())).slice(
     0,
     MAX_LISTED,
   );
@@ -41,7 +43,7 @@ export async function chunkBytes(
     { $match: { 'shards.shardName': { $in: shards } } },
     { $group: { _id: null, bytes: { $sum: '$shards.ownedSizeBytes' } } },
   ];
-  const [total] = await router.db('admin').aggregate(pipeline, BOUNDED).toArray();
+  const [total] = await router.db('admin').aggregate(pipeline, timeLimit()).toArray();
   return { chunkBytes: Number(total?.['bytes'] ?? 0) };
 }
 
@@ -84,7 +86,7 @@ export async function blockingOrphans(
       if ((await readConfig(cluster.router, 'chunks', overlap, { limit: 1 })).length === 0) continue;
       const reply = await primary
         .db('admin')
-        .command({ getParameter: 1, orphanCleanupDelaySecs: 1 }, BOUNDED);
+        .command({ getParameter: 1, orphanCleanupDelaySecs: 1 }, timeLimit());
       const delaySeconds = Number(reply['orphanCleanupDelaySecs']);
       return { orphans: { shard: shard['_id'], collection: String(task.get('nss')), delaySeconds } };
     }

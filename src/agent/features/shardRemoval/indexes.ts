@@ -1,10 +1,11 @@
 /** Compares the indexes of sharded collections between shards, as a chunk migration does before it copies anything. */
+
 import type { Document, MongoClient } from 'mongodb';
 import { publicNamespace } from '../../../collections/collectionKind.ts';
 import { splitNamespace } from '../../../collections/namespace.ts';
-import { NAMESPACE_NOT_FOUND, unless } from '../../../driver/command.ts';
+import { NAMESPACE_NOT_FOUND, timeLimit, unless } from '../../../driver/command.ts';
 import { type IndexDifference, MAX_LISTED } from '../../../protocol/shardRemoval.ts';
-import { BOUNDED, type ClusterReader } from '../../core/database/clusterReader.ts';
+import type { ClusterReader } from '../../core/database/clusterReader.ts';
 
 /** The index specifications of each collection, by namespace. */
 type Catalog = ReadonlyMap<string, readonly Document[]>;
@@ -18,7 +19,7 @@ async function catalogOf(shard: MongoClient, namespaces: ReadonlySet<string>): P
   const [db, name] = splitNamespace(first);
   const scope = namespaces.size === 1 ? shard.db(db).collection(name) : shard.db('admin');
   const pipeline = [{ $listCatalog: {} }, { $project: { ns: 1, specs: '$md.indexes.spec' } }];
-  const entries = await unless([NAMESPACE_NOT_FOUND], scope.aggregate(pipeline, BOUNDED).toArray());
+  const entries = await unless([NAMESPACE_NOT_FOUND], scope.aggregate(pipeline, timeLimit()).toArray());
   const wanted = ((entries ?? []) as Document[]).filter(({ ns }) => namespaces.has(ns));
   return new Map(wanted.map(({ ns, specs = [] }) => [ns, specs]));
 }
@@ -33,7 +34,7 @@ function signatureOf(spec: Document): string {
 
 async function isEmpty(shard: MongoClient, namespace: string): Promise<boolean> {
   const [db, name] = splitNamespace(namespace);
-  const options = { projection: { _id: 1 }, ...BOUNDED };
+  const options = { projection: { _id: 1 }, ...timeLimit() };
   return (await shard.db(db).collection(name).findOne({}, options)) === null;
 }
 

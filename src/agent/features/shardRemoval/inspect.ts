@@ -4,9 +4,9 @@ import type { CollectionInfo, Document, MongoClient } from 'mongodb';
 import { DDL_COORDINATORS } from '../../../backup/oplog/breaks.ts';
 import { collectionNames, kindOf, publicNamespace } from '../../../collections/collectionKind.ts';
 import { isApplicationDatabase, splitNamespace } from '../../../collections/namespace.ts';
-import { NAMESPACE_NOT_FOUND, unless, WHOLE_DEFINITIONS } from '../../../driver/command.ts';
+import { NAMESPACE_NOT_FOUND, timeLimit, unless, WHOLE_DEFINITIONS } from '../../../driver/command.ts';
 import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../protocol/shardRemoval.ts';
-import { BOUNDED, type ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
+import { type ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
 import { blockingOrphans, chunkBytes, collectionsOn, lastMigration, strandedZones } from './chunks.ts';
 import { compareIndexes } from './indexes.ts';
 import type { Measurements } from './measurements.ts';
@@ -123,7 +123,7 @@ async function collectionsIn(
 ): Promise<readonly { name: string; movable: boolean }[]> {
   const listed = await primary
     .db(db)
-    .listCollections({}, { ...WHOLE_DEFINITIONS, ...BOUNDED })
+    .listCollections({}, { ...WHOLE_DEFINITIONS, ...timeLimit() })
     .toArray();
   return listed
     .filter((collection) => ['collection', 'timeseries', 'unknown'].includes(kindOf(collection)))
@@ -139,7 +139,7 @@ async function filesOf(
   const { totalSize = 0, databases } = await primary
     .db()
     .admin()
-    .listDatabases({ filter: { name: { $ne: 'local' } }, ...BOUNDED });
+    .listDatabases({ filter: { name: { $ne: 'local' } }, ...timeLimit() });
   const others = databases
     .map(({ name }) => name)
     .filter((db) => isApplicationDatabase(db) && !primaryFor.has(db));
@@ -153,7 +153,7 @@ async function namespacesIn(primary: MongoClient, databases: readonly string[]):
   for (const db of databases) {
     const listing = await primary
       .db(db)
-      .listCollections({}, { nameOnly: true, ...BOUNDED })
+      .listCollections({}, { nameOnly: true, ...timeLimit() })
       .toArray();
     for (const name of collectionNames(listing)) found.push(`${db}.${name}`);
   }
@@ -172,7 +172,7 @@ async function sizeOf(primary: MongoClient, namespace: string): Promise<number> 
   const pipeline = [{ $collStats: { storageStats: {} } }, { $project: { size: '$storageStats.totalSize' } }];
   const rows = await unless(
     [NAMESPACE_NOT_FOUND],
-    primary.db(db).collection(name).aggregate(pipeline, BOUNDED).toArray(),
+    primary.db(db).collection(name).aggregate(pipeline, timeLimit()).toArray(),
   );
   return Number(rows?.[0]?.size ?? 0);
 }

@@ -4,8 +4,8 @@ import type { Document, MongoClient } from 'mongodb';
 import { waitingPeriod } from '../../../base/periods.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { publicNamespace } from '../../../collections/collectionKind.ts';
+import { timeLimit } from '../../../driver/command.ts';
 import type { WaitingBuild } from '../../../protocol/stuckWork.ts';
-import { BOUNDED } from '../../core/database/clusterReader.ts';
 
 /** Healthy members vote within moments of each other, and a restart takes a few seconds. */
 const NORMAL_WAIT: Millis = waitingPeriod(20 * SECOND);
@@ -37,14 +37,16 @@ export class IndexVotes {
     self: string | null,
     now: Millis,
   ): Promise<readonly WaitingBuild[]> {
-    const status = await monitor.db('admin').command({ serverStatus: 1, ...WITHOUT_LARGE_SECTIONS }, BOUNDED);
+    const status = await monitor
+      .db('admin')
+      .command({ serverStatus: 1, ...WITHOUT_LARGE_SECTIONS }, timeLimit());
     const started: unknown = (status['indexBuilds'] ?? status['activeIndexBuilds'])?.total;
     if (started === undefined || started !== this.#startedBuilds) this.#emptyReadings = 0;
     this.#startedBuilds = started;
     if (this.#emptyReadings >= EMPTY_READINGS) return [];
 
     const builds = internal().db('config').collection('system.indexBuilds');
-    const entries = await builds.find({}, { readConcern: { level: 'local' }, ...BOUNDED }).toArray();
+    const entries = await builds.find({}, { readConcern: { level: 'local' }, ...timeLimit() }).toArray();
     this.#emptyReadings = entries.length === 0 ? this.#emptyReadings + 1 : 0;
     const finished = entries.filter((entry) => entry['commitReadyMembers']?.includes(self));
     const before = this.#waiting;
@@ -75,6 +77,6 @@ async function namespaceOf(client: MongoClient, { collectionUUID }: Document): P
     { $match: { 'md.options.uuid': collectionUUID } },
     { $project: { ns: 1 } },
   ];
-  const [collection] = await client.db('admin').aggregate(pipeline, BOUNDED).toArray();
+  const [collection] = await client.db('admin').aggregate(pipeline, timeLimit()).toArray();
   return collection && publicNamespace(collection['ns']);
 }

@@ -1,8 +1,10 @@
 /** Finds out why a migration aborts. The changelog seldom says, so this compares the indexes and reads the servers' logs. */
+
 import type { Document, MongoClient } from 'mongodb';
 import { attempt } from '../../../base/attempt.ts';
+import { timeLimit } from '../../../driver/command.ts';
 import type { FailingMigration } from '../../../protocol/stuckWork.ts';
-import { BOUNDED, type ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
+import { type ClusterReader, readConfig } from '../../core/database/clusterReader.ts';
 import { MESSAGE_LENGTH } from '../../core/limits.ts';
 import { compareIndexes } from '../shardRemoval/indexes.ts';
 import type { Aborted } from './abortedMigrations.ts';
@@ -42,7 +44,7 @@ export async function diagnose(
 
 /** From the last thousand lines, which the server keeps in memory. A long line is cut. */
 async function logLines(server: MongoClient, id: number): Promise<readonly string[]> {
-  const { log } = await server.db('admin').command({ getLog: 'global' }, BOUNDED);
+  const { log } = await server.db('admin').command({ getLog: 'global' }, timeLimit());
   return (log as string[]).filter((line) => line.includes(`"id":${id},`));
 }
 

@@ -40,7 +40,8 @@ async function isOriginal(
   const client = new MongoClient(`mongodb://${address}`, {
     directConnection: true,
     serverSelectionTimeoutMS: HELLO_TIMEOUT,
-    timeoutMS: HELLO_TIMEOUT,
+    socketTimeoutMS: HELLO_TIMEOUT,
+    connectTimeoutMS: HELLO_TIMEOUT,
     ...(caPem && { tls: true, ca: caPem }),
   });
   const hello = await client

@@ -6,7 +6,7 @@ import type { Position } from '../../../../backup/archive/layout.ts';
 import { isAnotherHistory } from '../../../../backup/oplog/breaks.ts';
 import { oplogOf } from '../../../../driver/oplog.ts';
 import { isLaterHistory } from '../../../../protocol/dataDirectory.ts';
-import { findPosition, hasEntry, LOCAL, POSITION, position } from './source.ts';
+import { findPosition, hasEntry, localRead, position, positionRead } from './source.ts';
 
 /** The message of the first oplog entry of restored data. */
 export const RESTORED = 'restored from a snapshot';
@@ -17,7 +17,7 @@ interface Boundary {
 }
 
 async function entryFrom(member: MongoClient, ts: bigint): Promise<Position> {
-  const entry = await oplogOf(member).findOne({ ts: { $gte: new Timestamp(ts) } }, POSITION);
+  const entry = await oplogOf(member).findOne({ ts: { $gte: new Timestamp(ts) } }, positionRead());
   if (entry === null) throw new Error('the oplog has changed during the search');
   return position(entry);
 }
@@ -40,7 +40,7 @@ export async function findBoundary(
 
 /** The contents of a no-op entry. */
 export const noteAt = async (member: MongoClient, { ts }: Position): Promise<Document | undefined> =>
-  (await oplogOf(member).findOne({ ts: new Timestamp(ts), op: 'n' }, LOCAL))?.['o'];
+  (await oplogOf(member).findOne({ ts: new Timestamp(ts), op: 'n' }, localRead()))?.['o'];
 
 /** The beginning of the history that has the entry `current`; null if the oplog does not reach back to it. */
 export async function findHistoryStart(member: MongoClient, current: Position): Promise<Boundary | null> {

@@ -1,12 +1,14 @@
 /** The no-op entries that the archive writes to the oplog. */
+
 import { hash } from 'node:crypto';
 import { type Document, type MongoClient, Timestamp } from 'mongodb';
 import { allSegmentsAmong, type Position, type Segment } from '../../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
 import { isAnotherHistory } from '../../../../backup/oplog/breaks.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
+import { timeLimit } from '../../../../driver/command.ts';
 import { oplogOf } from '../../../../driver/oplog.ts';
-import { LOCAL } from './source.ts';
+import { localRead } from './source.ts';
 
 const NOTE_LIMIT: Millis = 2 * SECOND;
 /** The first search may have to read far back in a busy oplog. Without a result, the member lists the archive. */
@@ -17,7 +19,7 @@ async function append(primary: MongoClient, fields: Document, w: 'majority' | 1)
   const command = { appendOplogNote: 1, data, writeConcern: { w, wtimeout: NOTE_LIMIT } };
   const reply = await primary
     .db('admin')
-    .command(command, { timeoutMS: NOTE_LIMIT })
+    .command(command, timeLimit(NOTE_LIMIT))
     .catch(() => null);
   return reply !== null && reply['writeConcernError'] === undefined;
 }
@@ -51,7 +53,7 @@ export class Announcements {
     const ts = { $gt: new Timestamp(after ?? 0n), $lte: new Timestamp(until) };
     const order = after === undefined && ({ sort: { $natural: -1 }, limit: 1 } as const);
     const entries = await oplogOf(member)
-      .find({ ts, op: 'n', 'o.archive': this.archive }, { ...LOCAL, timeoutMS: SEARCH_LIMIT, ...order })
+      .find({ ts, op: 'n', 'o.archive': this.archive }, { ...localRead(SEARCH_LIMIT), ...order })
       .toArray();
     return entries.at(-1)?.['o'];
   }

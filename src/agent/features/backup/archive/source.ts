@@ -1,20 +1,25 @@
 /** Reads the majority-committed oplog of a member, or of one of its peers. */
-import { type Document, Long, type MongoClient, Timestamp } from 'mongodb';
+import { type Document, type FindOptions, Long, type MongoClient, Timestamp } from 'mongodb';
 import { type Batch, positionOf } from '../../../../backup/archive/frames.ts';
 import type { Position, Segment } from '../../../../backup/archive/layout.ts';
 import { readingAhead } from '../../../../backup/oplog/readingAhead.ts';
-import { type Bytes, MIB, MINUTE } from '../../../../base/units.ts';
+import { type Bytes, MIB, type Millis } from '../../../../base/units.ts';
 import { readEntries } from '../../../../collections/oplog/live.ts';
 import { trackPrepared } from '../../../../collections/oplog/prepared.ts';
 import { timestampAt } from '../../../../collections/oplog/timestamp.ts';
 import { RawDocument } from '../../../../collections/rawDocument.ts';
+import { LOCAL, timeLimit } from '../../../../driver/command.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../../../driver/oplog.ts';
 import { discardedBuffers } from '../../../../internals/v8.ts';
 import type { SharedReads } from './sharedReads.ts';
 
-const BOUNDED = { timeoutMS: MINUTE, readPreference: 'primaryPreferred' } as const;
-export const LOCAL = { ...BOUNDED, readConcern: { level: 'local' } } as const;
-export const POSITION = { ...LOCAL, projection: { ts: 1, t: 1 } } as const;
+export const localRead = (limit?: Millis): FindOptions => ({
+  ...LOCAL,
+  ...timeLimit(limit),
+  readPreference: 'primaryPreferred',
+});
+export const positionRead = (): FindOptions => ({ ...localRead(), projection: { ts: 1, t: 1 } });
+
 const BATCH_BYTES: Bytes = 2 * MIB;
 /** The server limits a batch only by its number of entries, and to 16 MiB. */
 const FIRST_BATCH = 100;
@@ -26,14 +31,14 @@ export const position = ({ ts, t }: Document): Position => ({
 });
 
 export async function commitPoint(client: MongoClient): Promise<Position> {
-  const { lastWrite } = await client.db('admin').command({ hello: 1 }, BOUNDED);
+  const { lastWrite } = await client.db('admin').command({ hello: 1 }, localRead());
   if (lastWrite?.majorityOpTime === undefined) throw new Error('the member has no majority-committed write');
   return position(lastWrite.majorityOpTime);
 }
 
 export async function hasEntry(client: MongoClient, { ts, term }: Position): Promise<boolean> {
   const filter = { ts: new Timestamp(ts), t: Long.fromBigInt(term) };
-  return (await oplogOf(client).findOne(filter, POSITION)) !== null;
+  return (await oplogOf(client).findOne(filter, positionRead())) !== null;
 }
 
 /** Whether an entry other than a no-op has this timestamp or a later one, up to `last`. */
@@ -42,13 +47,16 @@ export async function hasWritesFrom(client: MongoClient, ts: bigint, last?: bigi
     ts: { $gte: new Timestamp(ts), ...(last && { $lte: new Timestamp(last) }) },
     op: { $ne: 'n' },
   };
-  return (await oplogOf(client).findOne(filter, POSITION)) !== null;
+  return (await oplogOf(client).findOne(filter, positionRead())) !== null;
 }
 
 /** The oldest entry, or the last one before a position. */
 export async function findPosition(client: MongoClient, before?: Position): Promise<Position | null> {
   const filter = { t: { $gt: 0 }, ...(before && { ts: { $lt: new Timestamp(before.ts) } }) };
-  const entry = await oplogOf(client).findOne(filter, { ...POSITION, sort: { $natural: before ? -1 : 1 } });
+  const entry = await oplogOf(client).findOne(filter, {
+    ...positionRead(),
+    sort: { $natural: before ? -1 : 1 },
+  });
   return entry && position(entry);
 }
 
@@ -102,7 +110,7 @@ async function* findBatches(
   const read = async (last: bigint): Promise<Batch | undefined> => {
     const filter = { ts: { $gt: new Timestamp(start.ts), $lte: new Timestamp(last) } };
     const find = { find: OPLOG, filter, batchSize, singleBatch: true, readConcern: { level } };
-    const { cursor } = await client.db('local').command(find, { ...BOUNDED, raw: true });
+    const { cursor } = await client.db('local').command(find, { ...localRead(), raw: true });
     const reply = new RawDocument(Buffer.from(cursor.buffer, cursor.byteOffset, cursor.length));
     const { entries, lastAt, count } = joinEntries(reply.rawField('firstBatch')!.value);
     if (count === 0) return undefined;
@@ -147,7 +155,7 @@ export class Backlog {
       { $limit: MAX_ENTRIES },
       { $group: { _id: null, bytes: { $sum: { $bsonSize: '$$ROOT' } }, end: { $max: '$ts' } } },
     ];
-    for (const { end, bytes } of await oplogOf(client).aggregate(pipeline, LOCAL).toArray())
+    for (const { end, bytes } of await oplogOf(client).aggregate(pipeline, localRead()).toArray())
       this.#counted.push({ end, bytes });
     return this.#counted.reduce((sum, { bytes }) => sum + bytes, 0);
   }
@@ -155,7 +163,7 @@ export class Backlog {
   /** The share of the oplog's capacity that follows this timestamp, rounded down to a tenth. */
   async shareAfter(client: MongoClient, ts: bigint): Promise<number> {
     const total = await this.bytesAfter(client, ts);
-    const [stats] = await oplogOf(client).aggregate([STORAGE_STATS], LOCAL).toArray();
+    const [stats] = await oplogOf(client).aggregate([STORAGE_STATS], localRead()).toArray();
     const { size = 1, maxSize = 1 } = stats?.['storageStats'] ?? {};
     return Math.min(1, Math.floor((10 * total) / Math.max(size, maxSize)) / 10);
   }

@@ -9,7 +9,7 @@ import type { Position } from '../../../../backup/archive/layout.ts';
 import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
 import { succeeds } from '../../../../base/attempt.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
-import { codeOf } from '../../../../driver/command.ts';
+import { codeOf, timeLimit } from '../../../../driver/command.ts';
 import { abortable } from '../../../../system/clock.ts';
 import { retry } from '../../../../system/retry.ts';
 import { appendNote } from './notes.ts';
@@ -42,7 +42,7 @@ export interface Delays {
 }
 
 const run = (client: MongoClient, command: Document, extraSeconds = 0): Promise<Document> =>
-  client.db('admin').command(command, { timeoutMS: COMMAND_LIMIT + extraSeconds * SECOND });
+  client.db('admin').command(command, timeLimit(COMMAND_LIMIT + extraSeconds * SECOND));
 
 /** The member refuses the login, or belongs to no replica set. Any other error may pass. */
 const LASTING_CODES: readonly unknown[] = [13, 18, 76, 93, 94];

@@ -26,7 +26,7 @@ import type { LaterWrites } from '../../../../protocol/comparison.ts';
 import { isLaterHistory } from '../../../../protocol/dataDirectory.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { appendNote } from '../archive/notes.ts';
-import { findPosition, hasEntry, POSITION, position } from '../archive/source.ts';
+import { findPosition, hasEntry, position, positionRead } from '../archive/source.ts';
 
 interface Comparison {
   readonly goal: ArchiveGoal;
@@ -146,11 +146,11 @@ async function wasDown(primary: MongoClient, time: Millis, interval: Millis): Pr
   const moment = new Timestamp(timestampAt(time));
   const oldest = await findPosition(primary);
   if (oldest === null || timeOf(oldest.ts) >= time) return false;
-  const next = await oplogOf(primary).findOne({ ts: { $gte: moment } }, POSITION);
+  const next = await oplogOf(primary).findOne({ ts: { $gte: moment } }, positionRead());
   if (next === null) return true;
   const shortlyBefore = { $gte: new Timestamp(timestampAt(time - MINUTE - interval)), $lt: moment };
   const sameTerm = { ts: shortlyBefore, t: Long.fromBigInt(position(next).term) };
-  return (await oplogOf(primary).findOne(sameTerm, POSITION)) === null;
+  return (await oplogOf(primary).findOne(sameTerm, positionRead())) === null;
 }
 
 /** Deleted backups leave empty directories on a filesystem. */

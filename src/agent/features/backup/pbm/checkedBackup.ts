@@ -14,10 +14,9 @@ import type { BackupMetadata } from '../../../../backup/pbm/metadata.ts';
 import type { Corrections } from '../../../../backup/pbm/replay/corrections.ts';
 import { inspectRestore, isRefusal, refuseSkipped } from '../../../../backup/pbm/replay/inspect.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
-import { MINUTE } from '../../../../base/units.ts';
 import { liveCollections, liveIndexes } from '../../../../collections/liveCatalog.ts';
 import { RawDocument } from '../../../../collections/rawDocument.ts';
-import { ignoreRefusal } from '../../../../driver/command.ts';
+import { ignoreRefusal, timeLimit } from '../../../../driver/command.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
 import type { JobResult } from '../queue/queue.ts';
 import type { TransferJob } from './cli.ts';
@@ -157,7 +156,7 @@ async function skippedCollections(
       readConcern: { level: 'snapshot', atClusterTime },
     };
     // The server may no longer have that snapshot.
-    const reply = await client.db(db).command(find, { timeoutMS: MINUTE }).catch(ignoreRefusal);
+    const reply = await client.db(db).command(find, timeLimit()).catch(ignoreRefusal);
     if (reply?.['cursor'].firstBatch.length > 0) skipped.push(`${db}.${name}`);
   }
   return skipped;

@@ -3,7 +3,14 @@
  * hides, and logs in as a member, which works while a restore replaces the users.
  */
 
-import { type Collection, type Document, type FindOptions, type ObjectId, Timestamp } from 'mongodb';
+import {
+  type Collection,
+  type Document,
+  type FindOptions,
+  type ObjectId,
+  Timestamp,
+  type UpdateOptions,
+} from 'mongodb';
 import {
   backupMetadata,
   backupOf,
@@ -16,6 +23,7 @@ import {
 import type { Redactor } from '../../../../base/redact.ts';
 import { secret } from '../../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
+import { timeLimit } from '../../../../driver/command.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
 import type { CheckedRanges } from '../../../../protocol/oplogRanges.ts';
 import type { PbmInventory } from '../../../../protocol/pbm/contract.ts';
@@ -23,8 +31,8 @@ import { type StorageTarget, storageLocation } from '../../../../protocol/storag
 import type { Cluster } from '../cluster.ts';
 import { bucketOf, type StoredConfig, storageFromConfig } from './storageConfig.ts';
 
-const BOUNDED = { timeoutMS: 10 * SECOND };
-const MAJORITY = { ...BOUNDED, writeConcern: { w: 'majority' } } as const;
+const LIMIT: Millis = 10 * SECOND;
+const majority = (): UpdateOptions => ({ ...timeLimit(LIMIT), writeConcern: { w: 'majority' } });
 const NEWEST = { sort: { $natural: -1 } } as const;
 const MAX_BACKUPS = 5_000;
 /** These may still be running, and are read for every inventory. */
@@ -101,7 +109,7 @@ export class PbmCollections {
 
   #find<T extends Document>(name: string, filter: Document = {}, options: FindOptions = {}): Promise<T[]> {
     return this.#collection(name)
-      .find<T>(filter, { ...BOUNDED, ...options })
+      .find<T>(filter, { ...timeLimit(LIMIT), ...options })
       .toArray();
   }
 
@@ -154,16 +162,16 @@ export class PbmCollections {
     }));
     const alias = { ...record, name: aliasOf(name), last_write_ts: new Timestamp(end), replsets };
     await this.removeAliases();
-    await this.#collection('pbmBackups').insertOne(alias, MAJORITY);
+    await this.#collection('pbmBackups').insertOne(alias, majority());
   }
 
   /** Like `pbm config --set`, with dotted names. */
   async setOptions(options: Document): Promise<void> {
-    await this.#collection('pbmConfig').updateOne({ profile: null }, { $set: options }, MAJORITY);
+    await this.#collection('pbmConfig').updateOne({ profile: null }, { $set: options }, majority());
   }
 
   async removeAliases(): Promise<void> {
-    await this.#collection('pbmBackups').deleteMany({ name: ALIAS }, MAJORITY);
+    await this.#collection('pbmBackups').deleteMany({ name: ALIAS }, majority());
   }
 
   /** The keys of the oplog chunks that end after the given timestamp of their replica set. */
@@ -185,7 +193,7 @@ export class PbmCollections {
   }
 
   async addChunk({ rs, start_ts, end_ts, ...file }: Chunk & Document): Promise<void> {
-    const options = { ...MAJORITY, upsert: true };
+    const options = { ...majority(), upsert: true };
     await this.#collection('pbmPITRChunks').updateOne({ rs, start_ts, end_ts }, { $set: file }, options);
   }
 
@@ -199,8 +207,11 @@ export class PbmCollections {
    * marks a return to other data and ends the restorable range.
    */
   async removeProfile(name: string): Promise<void> {
-    await this.#collection('pbmBackups').deleteMany({ 'store.profile': true, 'store.name': name }, MAJORITY);
-    await this.#collection('pbmConfig').replaceOne({ profile: true, name }, { profile: REMOVED }, MAJORITY);
+    await this.#collection('pbmBackups').deleteMany(
+      { 'store.profile': true, 'store.name': name },
+      majority(),
+    );
+    await this.#collection('pbmConfig').replaceOne({ profile: true, name }, { profile: REMOVED }, majority());
   }
 
   /** Null unless slicing is enabled and PBM is doing nothing. */
@@ -220,7 +231,7 @@ export class PbmCollections {
   /** As PBM does when a nomination times out. Otherwise a new pbm-agent would join the abandoned one. */
   async closeNomination(): Promise<void> {
     const closed = { $set: { status: '', replsets: [] } };
-    await this.#collection('pbmPITR').updateOne({ status: 'ready' }, closed, MAJORITY);
+    await this.#collection('pbmPITR').updateOne({ status: 'ready' }, closed, majority());
   }
 
   async nodes(): Promise<readonly Node[]> {
@@ -264,7 +275,7 @@ export class PbmCollections {
   async lastLog(filter: Document): Promise<string | null> {
     const pipeline = [{ $limit: LOG_WINDOW }, { $match: filter }, { $limit: 1 }];
     const [entry] = await this.#collection('pbmLog')
-      .aggregate(pipeline, { ...BOUNDED, hint: NEWEST.sort })
+      .aggregate(pipeline, { ...timeLimit(LIMIT), hint: NEWEST.sort })
       .toArray();
     if (entry === undefined) return null;
     // Go appends an argument in this form if PBM's format string has no place for it.
@@ -304,14 +315,14 @@ export class PbmCollections {
   /** PBM refuses to delete a backup whose agent died, because its record still says that it is running. */
   async markFailed(name: string): Promise<void> {
     const unfinished = { name, status: { $ne: 'done' } };
-    await this.#collection('pbmBackups').updateOne(unfinished, { $set: { status: 'error' } }, MAJORITY);
+    await this.#collection('pbmBackups').updateOne(unfinished, { $set: { status: 'error' } }, majority());
   }
 
   /** The older backups are read only after a change. Every resync gives the configuration a new epoch. */
   async #allBackups(epoch: Timestamp | undefined): Promise<readonly BackupInfo[]> {
     const recent = await this.backups({}, RECENT_BACKUPS);
     if (recent.length < RECENT_BACKUPS) return recent;
-    const count = await this.#collection('pbmBackups').estimatedDocumentCount(BOUNDED);
+    const count = await this.#collection('pbmBackups').estimatedDocumentCount(timeLimit(LIMIT));
     const key = JSON.stringify([count, epoch, recent]);
     if (this.#backups?.key !== key) this.#backups = { key, all: await this.backups() };
     return this.#backups.all;
@@ -319,7 +330,7 @@ export class PbmCollections {
 
   /** There may be many thousands of chunks, so they are read only after a change. */
   async #mergedChunks(): Promise<readonly Chunk[]> {
-    const count = await this.#collection('pbmPITRChunks').estimatedDocumentCount(BOUNDED);
+    const count = await this.#collection('pbmPITRChunks').estimatedDocumentCount(timeLimit(LIMIT));
     const [last] = await this.#find('pbmPITRChunks', {}, { ...NEWEST, limit: 1 });
     const key = `${count} ${last?.['_id']}`;
     if (this.#chunks?.key !== key) {

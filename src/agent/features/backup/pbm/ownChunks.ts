@@ -1,4 +1,5 @@
 /** The oplog chunks that Belay writes for PBM: the first of a range, and the last before a restore. */
+
 import { type MongoClient, Timestamp } from 'mongodb';
 import { reopensData, startsRestore } from '../../../../backup/oplog/breaks.ts';
 import { compressed } from '../../../../backup/storage/documents.ts';
@@ -6,13 +7,12 @@ import { inLanes } from '../../../../base/lanes.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { entriesUntil, readEntries } from '../../../../collections/oplog/live.ts';
 import type { RawDocument } from '../../../../collections/rawDocument.ts';
+import { timeLimit } from '../../../../driver/command.ts';
 import type { BackupJob } from '../../../../protocol/backups.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { type JobContext, retryBriefly } from './context.ts';
 
 type OplogOnly = NonNullable<Extract<BackupJob, { kind: 'configure' }>['oplogOnly']>;
-
-const BOUNDED = { timeoutMS: 10 * SECOND, readConcern: { level: 'local' } } as const;
 
 /** The replica set, or the config servers and the shards. */
 export const replicaSetsOf = async ({ cluster, replicaSet }: JobContext): Promise<readonly string[]> => [
@@ -68,7 +68,7 @@ export async function startOplogRange(context: JobContext, { restart, base }: Op
 async function writeFirstChunk(context: JobContext, rs: string, until: Timestamp | undefined): Promise<void> {
   const { collections, access } = context;
   const entries = await onPrimary(context, rs, async (client) => {
-    const { lastWrite } = await client.db('admin').command({ hello: 1 }, BOUNDED);
+    const { lastWrite } = await client.db('admin').command({ hello: 1 }, timeLimit(10 * SECOND));
     return entriesUntil(client, until ?? lastWrite.majorityOpTime.ts, 2);
   });
   const [start_ts, end_ts = start_ts] = entries.map((entry) => new Timestamp(entry.uint64('ts')));

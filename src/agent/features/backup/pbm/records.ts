@@ -3,17 +3,21 @@
  * every file, one at a time, which takes an hour on a storage with a year of oplog.
  */
 
-import { type Db, type Document, Timestamp } from 'mongodb';
+import { type Db, type Document, Timestamp, type UpdateOptions } from 'mongodb';
 import { chunkSizes, parseOplogFiles, SUFFIXES, sizesOf } from '../../../../backup/pbm/layout.ts';
 import { backupMetadata } from '../../../../backup/pbm/metadata.ts';
 import { isArchiveError } from '../../../../backup/storage/coldStorage.ts';
 import { DamagedFile } from '../../../../backup/storage/documents.ts';
 import { inBatches, readParsed, type StorageFiles } from '../../../../backup/storage/files.ts';
-import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { type Millis, SECOND } from '../../../../base/units.ts';
+import { timeLimit } from '../../../../driver/command.ts';
 import { compareSeries, PBM_VERSION } from '../../../../model/index.ts';
 
-const BOUNDED = { timeoutMS: MINUTE };
-const MAJORITY = { ...BOUNDED, ignoreUndefined: true, writeConcern: { w: 'majority' } } as const;
+const majority = (): UpdateOptions => ({
+  ...timeLimit(),
+  ignoreUndefined: true,
+  writeConcern: { w: 'majority' },
+});
 const ON_MAIN_STORAGE = { 'store.profile': null };
 const CHUNKS_PER_WRITE = 5_000;
 /** Up to this number of files, PBM's resync is quick. */
@@ -54,14 +58,14 @@ export async function hasLongHistory(files: StorageFiles): Promise<boolean> {
 export async function presetStorage({ admin, store }: Records, moved: boolean): Promise<void> {
   const config = admin.collection('pbmConfig');
   if (moved) {
-    await config.updateOne({ profile: null }, { $set: { 'pitr.enabled': false } }, MAJORITY);
-    await admin.collection('pbmBackups').deleteMany(ON_MAIN_STORAGE, MAJORITY);
-    await admin.collection('pbmPITRChunks').deleteMany({}, MAJORITY);
+    await config.updateOne({ profile: null }, { $set: { 'pitr.enabled': false } }, majority());
+    await admin.collection('pbmBackups').deleteMany(ON_MAIN_STORAGE, majority());
+    await admin.collection('pbmPITRChunks').deleteMany({}, majority());
   }
   await config.updateOne(
     { profile: { $ne: true } },
     { $set: { storage: store } },
-    { ...MAJORITY, upsert: true },
+    { ...majority(), upsert: true },
   );
 }
 
@@ -90,10 +94,10 @@ export async function recordAll(records: Records): Promise<void> {
     );
     if (record !== null) progress(`read ${names.push(record['name'])} of ${keys.length} backups`);
   });
-  await admin.collection('pbmBackups').deleteMany({ ...ON_MAIN_STORAGE, name: { $nin: names } }, MAJORITY);
+  await admin.collection('pbmBackups').deleteMany({ ...ON_MAIN_STORAGE, name: { $nin: names } }, majority());
   await recordChunks(records, {}, () => sizesOf(files, 'pbmPitr/'));
   // As a resync does. PBM saves no oplog while it has the record of a restore that is newer than its last backup.
-  await admin.collection('pbmRestores').deleteMany({}, MAJORITY);
+  await admin.collection('pbmRestores').deleteMany({}, majority());
 }
 
 /** A metadata file differs from its record in the form of timestamps and in the name of one field. */
@@ -119,7 +123,7 @@ async function recordBackup({ admin, files, store }: Records, key: string): Prom
     throw new UnknownFormat();
   await admin
     .collection('pbmBackups')
-    .replaceOne({ name: record['name'] }, { ...record, store }, { ...MAJORITY, upsert: true });
+    .replaceOne({ name: record['name'] }, { ...record, store }, { ...majority(), upsert: true });
   return record;
 }
 
@@ -130,7 +134,7 @@ async function recordChunks(
   list: () => Promise<ReadonlyMap<string, number>>,
 ): Promise<void> {
   const collection = admin.collection('pbmPITRChunks');
-  const found = await collection.find(scope, { ...BOUNDED, projection: { fname: 1 } }).toArray();
+  const found = await collection.find(scope, { ...timeLimit(), projection: { fname: 1 } }).toArray();
   const known = new Set(found.map(({ fname }) => fname));
   const sizes = await list();
   const added = parseOplogFiles([...sizes.keys()].filter((key) => !known.has(key)));
@@ -144,6 +148,6 @@ async function recordChunks(
   ];
   for (let at = 0; at < writes.length; at += CHUNKS_PER_WRITE) {
     progress(`recorded ${at} of ${writes.length} oplog files`);
-    await collection.bulkWrite(writes.slice(at, at + CHUNKS_PER_WRITE), MAJORITY);
+    await collection.bulkWrite(writes.slice(at, at + CHUNKS_PER_WRITE), majority());
   }
 }

@@ -4,7 +4,7 @@ import { foreignPbmAgents } from '../../../../backup/pbm/existing.ts';
 import { MarkerMissing } from '../../../../backup/storage/marker.ts';
 import { asBelayError, BelayError } from '../../../../base/error.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
-import { codeOf } from '../../../../driver/command.ts';
+import { codeOf, timeLimit } from '../../../../driver/command.ts';
 import { obtainPbm, type PbmBuild } from '../../../../install/pbm/installer.ts';
 import type { BackupGoal } from '../../../../protocol/backups.ts';
 import type { Login, MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
@@ -176,7 +176,7 @@ export class Sidecar {
     const client = openClient(clusterEndpoint(config), null);
     const { me } = await client
       .db('admin')
-      .command({ hello: 1 }, { timeoutMS: WATCH_TIMEOUT })
+      .command({ hello: 1 }, timeLimit(WATCH_TIMEOUT))
       .finally(() => dropClient(client));
     this.#role = { self: String(me), primary };
     return this.#role;
@@ -189,7 +189,7 @@ export class Sidecar {
     const client = openClient(endpoint, current);
     const code = await client
       .db('admin')
-      .command({ ping: 1 }, { timeoutMS: 5 * SECOND })
+      .command({ ping: 1 }, timeLimit(5 * SECOND))
       .then(() => null, codeOf);
     dropClient(client);
     if (code !== AUTHENTICATION_FAILED) return current;

@@ -16,7 +16,7 @@ import { withStorage } from '../../../../backup/stored/run.ts';
 import { formatDuration, HOUR, KIB, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { readEntries } from '../../../../collections/oplog/live.ts';
 import type { RawDocument } from '../../../../collections/rawDocument.ts';
-import { LOCAL } from '../../../../driver/command.ts';
+import { LOCAL, timeLimit } from '../../../../driver/command.ts';
 import { compareSeries } from '../../../../model/mongodb/series.ts';
 import {
   type ClusterSnapshotJob,
@@ -164,7 +164,7 @@ async function settle(
   const note = async (): Promise<Timestamp> => {
     const writeConcern = { w: 'majority', wtimeout: 20 * SECOND };
     const command = { appendOplogNote: 1, data: { msg: 'Belay completes a snapshot' }, writeConcern };
-    return (await client.db('admin').command(command, { timeoutMS: MINUTE }))['operationTime'];
+    return (await client.db('admin').command(command, timeLimit()))['operationTime'];
   };
   const deadline = performance.now() + SETTLE_LIMIT;
   const pause = (reason: string): Promise<void> =>
@@ -175,7 +175,7 @@ async function settle(
   while ((await note()).lessThan(limit)) await pause(`the clock of ${rs} is still behind the snapshot`);
   const transactions = client.db('config').collection('transactions');
   const open = { state: 'prepared', 'lastWriteOpTime.ts': { $lt: limit } };
-  while ((await transactions.findOne(open, { ...LOCAL, timeoutMS: MINUTE })) !== null)
+  while ((await transactions.findOne(open, { ...LOCAL, ...timeLimit() })) !== null)
     await pause(`a prepared transaction on ${rs} has no outcome`);
   return note();
 }

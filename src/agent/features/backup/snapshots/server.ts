@@ -2,7 +2,7 @@
 
 import type { Document, MongoClient, Timestamp } from 'mongodb';
 import { type Bytes, HOUR, type Millis, SECOND } from '../../../../base/units.ts';
-import { unless } from '../../../../driver/command.ts';
+import { timeLimit, unless } from '../../../../driver/command.ts';
 import { OPLOG, STORAGE_STATS } from '../../../../driver/oplog.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { systemClock } from '../../../../system/clock.ts';
@@ -223,11 +223,13 @@ export class SnapshotServer {
       .firstBatch[0];
   }
 
-  async #run(peer: string, db: string, command: Document, timeoutMS = TIMEOUT): Promise<Document> {
+  async #run(peer: string, db: string, command: Document, limit: Millis | null = TIMEOUT): Promise<Document> {
     const client = this.#clients.get(peer) ?? this.#open(peer);
     this.#clients.set(peer, client);
     try {
-      return await client.db(db).command(command, { timeoutMS, readPreference: 'primaryPreferred' });
+      return await client
+        .db(db)
+        .command(command, { ...(limit !== null && timeLimit(limit)), readPreference: 'primaryPreferred' });
     } catch (error) {
       // A client whose first connection fails never reconnects.
       this.#clients.delete(peer);
@@ -243,8 +245,7 @@ export class SnapshotServer {
   }
 }
 
-/** The driver's value of `timeoutMS` for no limit. */
-const NO_TIMEOUT: Millis = 0;
+const NO_TIMEOUT = null;
 
 /** Queries keep a member busy even if its checkpoint hangs, so only writes count. */
 function writesOf(pid: number): ProcessUsage | null {

@@ -1,8 +1,10 @@
 /** Samples inserts from the oplog, because the profiler omits their documents. */
+
 import type { MongoClient, Timestamp } from 'mongodb';
 import { type Bytes, KIB, type Millis, SECOND } from '../../../../base/units.ts';
 import { publicName } from '../../../../collections/collectionKind.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
+import { timeLimit } from '../../../../driver/command.ts';
 import { oplogEdge, oplogOf } from '../../../../driver/oplog.ts';
 import { INTERNAL_NAMESPACE } from '../../monitor/slowEntries.ts';
 import { digestOf, EXACT_TYPES, type Sample } from './samples.ts';
@@ -24,7 +26,7 @@ export class InsertSampler {
 
   /** At most `size` of the inserts into these databases since the last call. */
   async next(databases: readonly string[], size: number): Promise<readonly Sample[]> {
-    const options = { timeoutMS: READ_LIMIT };
+    const options = timeLimit(READ_LIMIT);
     const after = this.#readUntil;
     this.#readUntil = (await oplogEdge(this.#client, 'newest', options))?.ts;
     if (after === undefined || databases.length === 0) return [];

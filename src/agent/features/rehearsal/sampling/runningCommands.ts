@@ -1,8 +1,10 @@
 /** Samples members whose profiler Belay must not change, by looking at the commands that are running. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BSON, type Document, type MongoClient } from 'mongodb';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
+import { timeLimit } from '../../../../driver/command.ts';
 import type { LiveMember } from '../../profiler/members.ts';
 import { askOf, serverState, userDatabases } from '../../profiler/profiler.ts';
 import { InsertSampler } from './inserts.ts';
@@ -66,7 +68,7 @@ async function runningCommands(
     { $limit: MAX_OPERATIONS },
     { $project: { op: 1, ns: 1, command: 1, appName: 1 } },
   ];
-  const options = { timeoutMS: READ_LIMIT, ...EXACT_TYPES, enableUtf8Validation: false };
+  const options = { ...timeLimit(READ_LIMIT), ...EXACT_TYPES, enableUtf8Validation: false };
   const operations = await client.db('admin').aggregate(pipeline, options).toArray();
   return operations.flatMap((operation) => sampleOfRunning(operation) ?? []);
 }

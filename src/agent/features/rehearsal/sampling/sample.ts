@@ -1,9 +1,10 @@
 /** Samples the commands that applications send to a replica set. */
+
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BSON, type Document, MongoError, MongoServerError } from 'mongodb';
 import { type Millis, SECOND } from '../../../../base/units.ts';
-import type { Ask } from '../../../../driver/command.ts';
+import { type Ask, timeLimit } from '../../../../driver/command.ts';
 import type { SamplingSummary } from '../../../../model/kinds/rehearsalReport.ts';
 import { type Lease, leaseOf, loggedAnyway, ownSettings, samplingFilter } from '../../profiler/lease.ts';
 import type { LiveMember } from '../../profiler/members.ts';
@@ -280,7 +281,7 @@ class MemberSampler {
     const options = {
       hint: { $natural: -1 },
       batchSize: NEWEST_ENTRIES,
-      timeoutMS: READ_LIMIT,
+      ...timeLimit(READ_LIMIT),
       ...EXACT_TYPES,
     };
     const profile = this.#member.client.db(database).collection(PROFILE);

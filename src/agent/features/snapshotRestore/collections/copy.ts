@@ -15,6 +15,7 @@ import { rawBatches, sizeOf } from '../../../../collections/cursor.ts';
 import { RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
 import { TTL, without } from '../../../../collections/options.ts';
 import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
+import { timeLimit } from '../../../../driver/command.ts';
 import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
 import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
@@ -142,9 +143,7 @@ export function buildIndexes(
   let sightings = 0;
   const measure = async (): Promise<number> => {
     const filter = { active: true, ns: `${copy.db.databaseName}.${copy.name}` };
-    const { inprog } = await copy.db
-      .admin()
-      .command({ currentOp: 1, ...filter }, { timeoutMS: CLEANUP_TIMEOUT });
+    const { inprog } = await copy.db.admin().command({ currentOp: 1, ...filter }, timeLimit(CLEANUP_TIMEOUT));
     const phase = (inprog as readonly Document[]).find((op) => op['progress'])?.['msg'];
     if (phase && context.measures.has(measure))
       context.progress('indexes', 0, 0, `${activity}: ${phase.replace(/.*Index Build: /, '')}`);
