@@ -45,8 +45,8 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
 
 {{- define "belay.rules.roles" }}
   - {apiGroups: [mongodb.com], resources: [clustermongodbroles], verbs: [get, list, watch]}
-  # Their zones and taints, for advice about the placement of members.
-  - {apiGroups: [""], resources: [nodes], verbs: [list, watch]}
+  # Their zones and taints, for advice about the placement of members and about a control plane on a dead node.
+  - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
 {{- end }}
 
 {{- /* For the objects in release.yaml, and for noticing that the release's namespace is being deleted. */}}
