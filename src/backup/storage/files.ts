@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { attempt } from '../../base/attempt.ts';
 import { MIB, MINUTE } from '../../base/units.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
-import { FILE_CALLS, type FileCalls, nullIfMissing } from './fileCalls.ts';
+import { type DirectoryEntry, FILE_CALLS, type FileCalls, nullIfMissing } from './fileCalls.ts';
 
 /** The number of files whose sizes one call reads. */
 const LIST_BATCH = 64;
@@ -125,25 +125,40 @@ async function writeDurably(
 /** The default `calls` run in this process, so they are only for a local directory. See `mount.ts`. */
 export function directoryFiles(root: string, signal: AbortSignal, calls = FILE_CALLS): StorageFiles {
   const pathOf = (key: string): string => join(root, insideStorage(key));
+  const entriesOf = async (directory: string): Promise<readonly DirectoryEntry[]> =>
+    (await calls.entries(pathOf(directory)).catch(nullIfMissing)) ?? [];
+
+  async function* below(
+    directory: string,
+    entries: readonly DirectoryEntry[],
+    shallow = false,
+  ): AsyncGenerator<StoredFile> {
+    const keys = entries.flatMap(({ name, isFile }) => (isFile ? directory + name : []));
+    for (let at = 0; at < keys.length; at += LIST_BATCH) {
+      signal.throwIfAborted();
+      const batch = keys.slice(at, at + LIST_BATCH);
+      const infos = await calls.infos(batch.map(pathOf));
+      for (const [index, key] of batch.entries()) {
+        const info = infos[index];
+        if (info) yield { key, size: info.size, version: `${info.size} ${info.ctimeMs}` };
+      }
+    }
+    const directories = entries.flatMap(({ name, isDirectory }) =>
+      isDirectory && name !== 'lost+found' ? `${directory}${name}/` : [],
+    );
+    if (shallow) return yield* directories.map((key) => ({ key, size: 0, version: '' }));
+    // Several directories are read at once, because even an empty restic repository has 256.
+    for (let at = 0; at < directories.length; at += PARALLEL) {
+      signal.throwIfAborted();
+      const batch = directories.slice(at, at + PARALLEL);
+      const contents = await Promise.all(batch.map(entriesOf));
+      for (const [index, key] of batch.entries()) yield* below(key, contents[index]!);
+    }
+  }
+
   return {
     async *list(directory, options) {
-      const entries = (await calls.entries(pathOf(directory)).catch(nullIfMissing)) ?? [];
-      const keys = entries.flatMap(({ name, isFile }) => (isFile ? directory + name : []));
-      for (let at = 0; at < keys.length; at += LIST_BATCH) {
-        signal.throwIfAborted();
-        const batch = keys.slice(at, at + LIST_BATCH);
-        const infos = await calls.infos(batch.map(pathOf));
-        for (const [index, key] of batch.entries()) {
-          const info = infos[index];
-          if (info) yield { key, size: info.size, version: `${info.size} ${info.ctimeMs}` };
-        }
-      }
-      for (const { name, isDirectory } of entries) {
-        signal.throwIfAborted();
-        const key = `${directory}${name}/`;
-        if (isDirectory && name !== 'lost+found')
-          yield* options?.shallow ? [{ key, size: 0, version: '' }] : this.list(key);
-      }
+      yield* below(directory, await entriesOf(directory), options?.shallow);
     },
     read: async (key, range) => {
       signal.throwIfAborted();

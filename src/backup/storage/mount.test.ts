@@ -1,11 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { MIB, MINUTE } from '../../base/units.ts';
+import { FILE_CALLS } from './fileCalls.ts';
 import { directoryFiles, type StorageFiles } from './files.ts';
 import { describeMount, MountNotResponding, mountAt } from './mount.ts';
 
@@ -23,6 +24,22 @@ test('files and error codes pass through the process of a storage', async () => 
   expect((await files.read('a/large'))?.equals(data)).toBe(true);
   expect([await files.read('absent'), await files.stream('absent')]).toEqual([null, null]);
   await expect(files.write('a/large/below', '')).rejects.toMatchObject({ code: 'EEXIST' });
+});
+
+test('a listing of a repository waits for a slow mount far less than once for each directory', async () => {
+  const { root, files } = storage();
+  const keys = Array.from({ length: 256 }, (_, index) => `data/${index.toString(16).padStart(2, '0')}/pack`);
+  for (const key of keys) mkdirSync(join(root, dirname(key)), { recursive: true });
+  const stored = keys.filter((_, index) => index % 85 === 0);
+  for (const key of stored) await files.write(key, 'data');
+  let [waits, pending] = [0, 0];
+  const entries = (path: string) => {
+    if (pending++ === 0) waits++;
+    return FILE_CALLS.entries(path).finally(() => pending--);
+  };
+  const slow = directoryFiles(root, new AbortController().signal, { ...FILE_CALLS, entries });
+  expect((await Array.fromAsync(slow.list(''))).map(({ key }) => key)).toEqual(stored);
+  expect(waits).toBeLessThan(20);
 });
 
 test('calls that hang leave other storages alone, fail in the end, and the storage works afterwards', async () => {
