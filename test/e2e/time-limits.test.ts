@@ -62,10 +62,10 @@ test.each(
   mongod.kill('SIGSTOP');
   await expect.poll(isFrozen, { timeout: 30_000 }).toBe(true);
   // The second operation waits for the only connection.
-  const failures = [200, 100].map((limit) => operation(db, timeLimit(limit)).catch((failure) => failure));
+  const failures = [200, 100].map((limit) => operation(db, timeLimit(limit)).then(String, String));
   const outcomes = await Promise.race([Promise.all(failures), sleep(10_000, [])]);
   mongod.kill('SIGCONT');
-  expect(outcomes.map(({ message }) => message)).toEqual([
+  expect(outcomes.map((text) => text.replace(/^\w+: /, ''))).toEqual([
     'no response within 200 ms',
     'no response within 100 ms',
   ]);
