@@ -1,5 +1,6 @@
 // @module-tag sharding
 /** A restore of the latest data has the writes of a moment ago, although the next upload is ten minutes away. */
+import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -70,16 +71,17 @@ test('a Restore in a document', async () => {
 test('while uploads hang, a document is refused, and the position in the refusal works', async () => {
   const release = proxy.hold(isUpload);
   await insert(shop, 'shop.orders', [3]);
-  const refusal = await restoreOrders('earlier').catch(String);
+  const refusal = await restoreOrders('earlier').catch(({ message, fix }) => `${message}; ${fix}`);
   expect(refusal).toContain('the latest writes to shop have not reached BackupStorage s3');
   release();
-  await restoreOrders('earlier', { oplogPosition: /position (\d+:\d+)/.exec(`${refusal}`)?.[1] });
+  await restoreOrders('earlier', { oplogPosition: /position (\d+:\d+)/.exec(`${refusal}`)![1] });
   expect(await contents(shop)).toMatchObject({ 'shop.earlier': [1, 2] });
 });
 
 test('on a slow link, the command line waits for a long upload while the application keeps writing', async () => {
   const release = proxy.hold(isUpload, 8 * SECOND);
-  const files = range(64).map((_id) => ({ _id, bytes: String(_id).padEnd(MIB) }));
+  // Random bytes do not compress, so they fill several segments.
+  const files = range(32).map((_id) => ({ _id, bytes: randomBytes(MIB).toString('base64') }));
   const filesOf = (client: MongoClient) => client.db('shop').collection<(typeof files)[0]>('files');
   await shop.withClient((client) => filesOf(client).insertMany(files), 'databaseAdmin');
   const before = proxy.requests.length;
