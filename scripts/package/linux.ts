@@ -104,13 +104,13 @@ export function buildPackage(
       ['postinstall', 'preremove', 'postremove'].map((name) => [name, shipped(`linux/${name}.sh`)]),
     ),
     // The libraries of Node and the SQLite addon, and useradd for belay setup.
+    // Without the system's CAs, Node prints a warning before each command's output.
     // Limits need the user's service manager, which needs pam_systemd.
     // restic's archive needs bzip2, rclone's unzip, and MongoDB's the curl, LDAP, SASL, LZMA and OpenSSL libraries.
     overrides: {
       deb: {
-        depends: ['libc6 (>= 2.34)', 'libstdc++6 (>= 11)', 'libgcc-s1', 'passwd'],
+        depends: ['libc6 (>= 2.34)', 'libstdc++6 (>= 11)', 'libgcc-s1', 'passwd', 'ca-certificates'],
         recommends: [
-          'ca-certificates',
           'libpam-systemd',
           'bzip2',
           'unzip',
@@ -125,9 +125,8 @@ export function buildPackage(
         suggests: ['nftables'],
       },
       rpm: {
-        depends: ['glibc >= 2.34', 'libstdc++ >= 11', 'libgcc', 'shadow-utils'],
+        depends: ['glibc >= 2.34', 'libstdc++ >= 11', 'libgcc', 'shadow-utils', 'ca-certificates'],
         recommends: [
-          'ca-certificates',
           'systemd-pam',
           'bzip2',
           'unzip',

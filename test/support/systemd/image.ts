@@ -8,7 +8,7 @@ import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
 
 const CACHE = path.join(cacheDirectory(process.env), 'test-systemd');
-const PACKAGES = 'systemd-sysv,dbus,libpam-systemd,kmod,nftables,iproute2,curl';
+const PACKAGES = 'systemd-sysv,dbus,libpam-systemd,kmod,nftables,iproute2,curl,ca-certificates';
 /** The guest has no udev, so a unit that needs a device would delay the boot. */
 const MASKED = ['serial-getty@.service', 'getty.target', 'timers.target', 'e2scrub_reap.service'];
 
@@ -28,18 +28,19 @@ dpkg --fsys-tarfile linux-image-*.deb | tar -x --keep-directory-symlink
 rm linux-image-*.deb
 chroot . depmod $(ls lib/modules)`;
 
-/** Cached between runs. */
+/** Cached between runs, until the packages change. */
 export async function debianRoot(name: string, packages: string, finish = ''): Promise<string> {
   const root = path.join(CACHE, name);
-  if (fs.existsSync(`${root}.complete`)) return root;
-  fs.rmSync(root, { recursive: true, force: true });
+  const marker = `${root}.complete`;
+  if (fs.existsSync(marker) && fs.readFileSync(marker, 'utf8') === packages) return root;
+  for (const old of [marker, root]) fs.rmSync(old, { recursive: true, force: true });
   fs.mkdirSync(root, { recursive: true });
   // In its own mount namespace, an interrupted debootstrap leaves nothing mounted.
   const options = ['--variant=minbase', `--include=${packages}`];
   await run('unshare', ['--mount', 'debootstrap', ...options, 'bookworm', root]);
   await run('sh', ['-ec', finish], { cwd: root });
   fs.rmSync(path.join(root, 'var/cache/apt'), { recursive: true });
-  fs.writeFileSync(`${root}.complete`, '');
+  fs.writeFileSync(marker, packages);
   return root;
 }
 
