@@ -1,4 +1,5 @@
 /** Reports where the members of a MongoDB run, if that endangers it. */
+import { attempt } from '../../base/attempt.ts';
 import { MAX_RISKS, type Risk, riskWarning } from '../../model/kinds/risk.ts';
 import { idOf } from '../plan/objects.ts';
 import {
@@ -36,7 +37,9 @@ export function withUnreachableNodes(scope: Scope, outcome: Outcome): Outcome {
   const isWaiting =
     kind === 'MongoDB' ? !outcome.ready : outcome.phase === 'Pending' || outcome.phase === 'Running';
   if (name === undefined || !isWaiting) return outcome;
-  const nodes = unreachableNodesText({ nodeOfPod: nodesOfPods(scope, `${scope.namespace}/${name}`) });
+  // The outcome may be that the operator cannot list the pods, and the status must still say so.
+  const nodeOfPod = attempt(() => nodesOfPods(scope, `${scope.namespace}/${name}`), new Map());
+  const nodes = unreachableNodesText({ nodeOfPod });
   return nodes === undefined
     ? outcome
     : { ...outcome, message: [outcome.message, nodes].filter(Boolean).join('. ') };
