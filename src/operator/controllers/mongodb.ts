@@ -125,7 +125,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   const isStatic = architecture.status.mode === 'static';
   const agent = { isBelay, projectId: project.id, baseUrl, caConfigMap, isStatic };
   const chosen = await choosePodImage(scope, database, agent, observed);
-  const pods = { ...context.pods, image: chosen.image, isHeldBack: chosen.image !== context.pods.image };
+  const pods = { ...context.pods, image: chosen.image };
   const templates = new Map(
     (isStatic ? database.groups : []).map((group) => [
       group.name,

@@ -59,7 +59,11 @@ function trim(object: KubeObject): KubeObject {
   if (kind !== 'Pod') return { ...object, metadata } as KubeObject;
   const pod: Pod = object;
   const volumes = (pod.spec?.volumes ?? []).filter((volume) => volume.persistentVolumeClaim?.claimName);
-  const spec: Loose = { nodeName: pod.spec?.nodeName, volumes };
+  // Kubernetes adds tolerations with a time limit to a pod whose template has none.
+  const tolerations = pod.spec?.tolerations?.filter(
+    ({ tolerationSeconds }) => tolerationSeconds === undefined,
+  );
+  const spec: Loose = { nodeName: pod.spec?.nodeName, volumes, tolerations };
   return { ...header, spec, status } as KubeObject;
 }
 

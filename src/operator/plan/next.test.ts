@@ -446,3 +446,38 @@ test('pods that a restored control plane still lists return only to restore a ma
   expect(steps(db, { ...settled(db), goal: goal('') })).toEqual([]);
   expect(steps(db, { ...settled(db), goal: goal('QuorumLost') })).toEqual([`apply ${db.name} 5`]);
 });
+
+describe('the tolerations of a silent node restart no pod', () => {
+  const db = database({ members: 1 });
+  const tolerating = settled(db);
+  const { tolerations, ...without } = mapAt(tolerating.statefulSets[0]?.spec, 'template', 'spec');
+  const manifest = statefulSetOf(db, db.groups[0]!, DEFAULTS, agent(true));
+  const template = { ...mapAt(manifest.spec, 'template'), spec: without };
+  const released = {
+    ...tolerating,
+    statefulSets: [stored({ ...manifest, spec: { ...manifest.spec, template } })],
+  };
+  const applied = (observed: Observed, image = DEFAULTS.image) =>
+    planWorkloads(db, { ...DEFAULTS, image }, agent(true), observed).actions.map(
+      ({ object }) => mapAt(object.spec, 'template', 'spec')['tolerations'],
+    );
+
+  test('pods keep their template for as long as they keep their image', () => {
+    expect(tolerations).toHaveLength(2);
+    expect([applied(released), applied(tolerating)]).toEqual([[], []]);
+  });
+
+  test('pods get them with another image', () =>
+    expect([applied(released, 'belay:2'), applied(tolerating, 'belay:2')]).toEqual([
+      [tolerations],
+      [tolerations],
+    ]));
+
+  test.each([[undefined], [tolerations]])(
+    'a recreated StatefulSet has those of its pods: %j',
+    (tolerations) => {
+      const pods = tolerating.pods.map((pod) => merge<KubeObject>(pod, { spec: { tolerations } }));
+      expect(applied({ ...tolerating, statefulSets: [], pods })).toEqual([tolerations]);
+    },
+  );
+});

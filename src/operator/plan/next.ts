@@ -3,7 +3,7 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import { parallelShardsOf } from '../../model/kinds/parallelShards.ts';
-import { type Loose, withoutNulls } from '../../model/schema/paths.ts';
+import { type Loose, mapAt, withoutNulls } from '../../model/schema/paths.ts';
 import { isApplied } from './apply.ts';
 import {
   automationConfigOf,
@@ -105,6 +105,9 @@ export function nextConfig(database: Database, inputs: ConfigInputs, observed: O
 const named = <T extends Manifest>(objects: readonly T[], name: string): T | undefined =>
   objects.find(({ metadata }) => metadata.name === name);
 
+const podsOf = (group: Group, { pods }: Observed): Observed['pods'] =>
+  pods.filter(({ metadata }) => metadata.labels?.[STATEFULSET_LABEL] === group.name);
+
 export function planWorkloads(
   database: Database,
   defaults: PodDefaults,
@@ -125,8 +128,12 @@ export function planWorkloads(
   });
   const services = servicesOf({ ...database, groups });
   const sets = groups.map((group) => {
-    const dataAtRoot = hasDataAtRoot(group, named(observed.statefulSets, group.name), observed.claims);
-    return planGroup(database, group, statefulSetOf(database, group, defaults, agent, dataAtRoot), observed);
+    const set = named(observed.statefulSets, group.name);
+    const dataAtRoot = hasDataAtRoot(group, set, observed.claims);
+    // A StatefulSet is recreated without its pods when their volumes grow.
+    const current = set?.spec?.template ?? podsOf(group, observed)[0];
+    const wanted = statefulSetOf(database, group, defaults, agent, dataAtRoot, current && mapAt(current));
+    return planGroup(database, group, wanted, observed);
   });
   const workloads = sets.flatMap(({ workload }) => workload ?? []);
   // Until every StatefulSet has the new template, it is unknown which pods are outdated.
@@ -170,9 +177,9 @@ function planGroup(
   observed: Observed,
 ): Pick<Plan, 'actions' | 'notReady' | 'resizing' | 'warnings' | 'holds'> & { readonly workload?: Workload } {
   const set = named(observed.statefulSets, group.name);
-  const pods = observed.pods
-    .filter(({ metadata }) => metadata.labels?.[STATEFULSET_LABEL] === group.name)
-    .map((pod) => (observed.goal.belay === undefined ? pod : outdatedIfReleased(pod, observed.terminating)));
+  const pods = podsOf(group, observed).map((pod) =>
+    observed.goal.belay === undefined ? pod : outdatedIfReleased(pod, observed.terminating),
+  );
   const all = pods.flatMap((pod) => holdOf(pod, observed) ?? []);
   const held = all.map(({ pod }) => pod);
   // With Ops Manager, the StatefulSet controller would replace the pods.

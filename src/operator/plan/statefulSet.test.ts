@@ -150,7 +150,7 @@ describe('with Ops Manager', () => {
   });
 });
 
-test('pods tolerate a silent node for good, unless their template says otherwise or their image is held back', () => {
+test('pods tolerate a silent node for good, unless their template says otherwise', () => {
   const own = {
     key: 'node.kubernetes.io/not-ready',
     operator: 'Exists',
@@ -162,7 +162,4 @@ test('pods tolerate a silent node for good, unless their template says otherwise
     own,
     { key: 'node.kubernetes.io/unreachable', operator: 'Exists', effect: 'NoExecute' },
   ]);
-  const defaults = { image: 'belay:0', imagePullSecrets: [], template: {}, isHeldBack: true };
-  const agent = { isBelay: true, projectId: 'p', baseUrl: '', caConfigMap: undefined };
-  expect(podOf(statefulSetOf(db, db.groups[0]!, defaults, agent))['tolerations']).toEqual([own]);
 });

@@ -40,8 +40,6 @@ export interface PodDefaults {
   readonly image: string;
   /** The user has chosen the image, so it applies without the checks of an upgrade. */
   readonly isPinned?: boolean | undefined;
-  /** The image is that of an earlier release, and a new default would restart the pods that must not restart. */
-  readonly isHeldBack?: boolean | undefined;
   readonly imagePullPolicy?: string | undefined;
   readonly imagePullSecrets: readonly string[];
   readonly template: Loose;
@@ -62,13 +60,14 @@ const selectorOf = (database: Database, group: Group): StringMap => ({
   [STATEFULSET_LABEL]: group.name,
 });
 
-/** `dataAtRoot` matters only with Ops Manager; see `hasDataAtRoot`. */
+/** `dataAtRoot` matters only with Ops Manager; see `hasDataAtRoot`. `current` is the template of the existing pods. */
 export function statefulSetOf(
   database: Database,
   group: Group,
   defaults: PodDefaults,
   agent: AgentSettings,
   dataAtRoot = false,
+  current?: Loose,
 ): Manifest {
   const { labels, annotations } = mapAt(group.statefulSet, 'metadata');
   const header = ownedBy(database.resource, 'StatefulSet', group.name);
@@ -77,7 +76,7 @@ export function statefulSetOf(
     Object.fromEntries(RESERVED_STATEFULSET_FIELDS.map((field) => [field, null])),
   );
   const inSubdirectories = !agent.isBelay && !dataAtRoot && !keepsOldDefaults(database.resource);
-  const declared = podTemplate(database, group, defaults, agent, dataAtRoot);
+  const declared = podTemplate(database, group, defaults, agent, dataAtRoot, current);
   const isScratch = database.resource.metadata.annotations?.[DRILL_ANNOTATION] !== undefined;
   const template = isScratch ? withRelaxedPlacement(declared) : declared;
   const layout = inSubdirectories && { metadata: { annotations: { [LAYOUT_ANNOTATION]: 'true' } } };
@@ -143,6 +142,7 @@ function podTemplate(
   defaults: PodDefaults,
   agent: AgentSettings,
   dataAtRoot: boolean,
+  current: Loose | undefined,
 ): Loose {
   const old = keepsOldDefaults(database.resource);
   const base = basePod(database, group, defaults, agent);
@@ -185,21 +185,30 @@ function podTemplate(
   if (old) return merged;
   const complete = merge({ ...merged.spec, ...derivedFields(merged.spec) }, defaultRequests(merged.spec));
   const template = { metadata, spec: complete };
-  if (!agent.isBelay) return template;
-  return withCacheSize(defaults.isHeldBack ? template : withNodeTolerations(template));
+  return agent.isBelay ? withCacheSize(withNodeTolerations(template, current)) : template;
 }
+
+const NODE_TAINTS = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable'];
 
 /**
  * Makes a pod tolerate an unreachable node. By default, Kubernetes deletes the pods of a node that has not
  * reached the API server for five minutes. That moves no StatefulSet's pod, but stops members that still
  * serve, all at once, when the node is back. A template's own tolerations of these taints take precedence.
+ * Existing pods get the tolerations with their next image, because the tolerations must cause no restart.
  */
-function withNodeTolerations(template: Loose): Loose {
-  const own = listAt(template, 'spec', 'tolerations');
-  const added = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable']
-    .filter((key) => own.every((toleration) => textAt(toleration, 'key') !== key))
-    .map((key) => ({ key, operator: 'Exists', effect: 'NoExecute' }));
-  return { ...template, spec: { ...mapAt(template, 'spec'), tolerations: [...own, ...added] } };
+function withNodeTolerations(template: Loose, current: Loose | undefined): Loose {
+  const tolerationsOf = (pod: Loose): readonly unknown[] => listAt(pod, 'spec', 'tolerations');
+  const lacks = (pod: Loose, key: string): boolean =>
+    tolerationsOf(pod).every((toleration) => textAt(toleration, 'key') !== key);
+  const keys = NODE_TAINTS.filter((key) => lacks(template, key));
+  if (current !== undefined && keys.some((key) => lacks(current, key))) {
+    // A cached pod has no containers.
+    const image = textAt(databaseContainer(current), 'image');
+    if (image === undefined || image === textAt(databaseContainer(template), 'image')) return template;
+  }
+  const added = keys.map((key) => ({ key, operator: 'Exists', effect: 'NoExecute' }));
+  const tolerations = [...tolerationsOf(template), ...added];
+  return { ...template, spec: { ...mapAt(template, 'spec'), tolerations } };
 }
 
 /** The API server derives these fields from others once, and keeps them when those are reverted. */
