@@ -1,10 +1,10 @@
 # One image for the control plane, the operator, the database pods and `belay up --container`.
-FROM node:24.21.0-bookworm AS dependencies
+FROM node:26.15.1-bookworm AS dependencies
 WORKDIR /opt/belay
 COPY package.json package-lock.json ./
 RUN npm ci --omit=dev --ignore-scripts && chmod -R a+rX .
 
-FROM node:24.21.0-bookworm AS build
+FROM node:26.15.1-bookworm AS build
 WORKDIR /source
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
@@ -14,13 +14,13 @@ ARG BELAY_COMMIT
 RUN npm pack && mkdir /opt/belay && tar -xf belay-*.tgz --strip-components=1 -C /opt/belay \
  && chmod -R a+rX /opt/belay && node scripts/build-installer.mjs /opt/installer
 
-FROM node:24.21.0-bookworm AS mongosh
+FROM node:26.15.1-bookworm AS mongosh
 WORKDIR /opt/mongosh
 COPY packaging/mongosh ./
 RUN npm ci --omit=optional --ignore-scripts && chmod -R a+rX .
 
 # This stage gets only the installer's code, so other changes of the source do not install MongoDB and PBM again.
-FROM golang:1.26.8-bookworm AS installer
+FROM golang:1.27.5-bookworm AS installer
 COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/
 COPY --from=dependencies /usr/local/bin/node /usr/local/bin/
 COPY --from=build /opt/installer /opt/installer

@@ -77,7 +77,7 @@ export class Orders implements Contents {
 
   async append(count: number): Promise<void> {
     let sending: Promise<unknown> = Promise.resolve();
-    for (const end = this.count + Math.round(count); this.count < end; ) {
+    for (const end = this.count + Math.round(count); this.count < end;) {
       const length = Math.min(BATCH, end - this.count);
       const bytes = randomBytes(length * PAYLOAD_BYTES);
       const batch = Array.from({ length }, (_, i) => {

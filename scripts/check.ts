@@ -13,7 +13,7 @@ const CHECKS: readonly (readonly [string, readonly string[]])[] = [
     [
       node,
       '--disable-warning=ExperimentalWarning',
-      'node_modules/dependency-cruiser/bin/dependency-cruise.mjs',
+      'node_modules/dependency-cruiser/bin/dependency-cruiser.mjs',
       '--config',
       '.dependency-cruiser.mjs',
       'src',

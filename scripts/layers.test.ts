@@ -21,7 +21,7 @@ function violations(module: string, files: Readonly<Record<string, string>>): re
     mkdirSync(path.dirname(file), { recursive: true });
     writeFileSync(file, `${imports}\nexport const value = 1;\nexport type Type = number;\n`);
   }
-  const tool = path.resolve('node_modules/dependency-cruiser/bin/dependency-cruise.mjs');
+  const tool = path.resolve('node_modules/dependency-cruiser/bin/dependency-cruiser.mjs');
   const options = ['--config', path.resolve('.dependency-cruiser.mjs'), '--output-type', 'json'];
   const { stdout } = spawnSync(process.execPath, [tool, ...options, 'src'], { cwd: root, encoding: 'utf8' });
   const { summary } = JSON.parse(stdout) as Report;

@@ -95,3 +95,9 @@ test('no test mocks a module, which fails or leaks when test files share their m
     /\bvi\.(mock|doMock)\(/.test(readFileSync(path.join(ROOT, name), 'utf8'));
   expect(trackedFiles(ROOT).filter((name) => name.endsWith('.ts') && mocks(name))).toEqual([]);
 });
+
+test('each property is awaited, because its test would otherwise pass whatever the result', () => {
+  const sources = trackedFiles(ROOT).filter((name) => /\.tsx?$/.test(name));
+  const isFloating = (name: string) => /^\s*fc\.assert\(/m.test(readFileSync(path.join(ROOT, name), 'utf8'));
+  expect(sources.filter(isFloating)).toEqual([]);
+});

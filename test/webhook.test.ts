@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { StoredObject } from '../src/engine/store.ts';
 import { type MongoDB, type MongoDBSpec, seriesOf } from '../src/model/index.ts';
@@ -198,7 +198,7 @@ test('B1.4 the control plane accepts every new MongoDB that the webhook admits',
 }, async () => {
   const client = new OpsManagerClient(server.url, KEY.publicKey, KEY.privateKey);
   let count = 0;
-  const property = fc.asyncProperty(specs, async ([, resource]) => {
+  const property = fc.property(specs, async ([, resource]) => {
     const { object, problems } = await review(resource);
     fc.pre(problems.length === 0);
     const config = configOf(resource, object as MongoDB);
@@ -228,7 +228,7 @@ const running = (resource: KubeObject, fcv: string | undefined): KubeObject => (
 test('B1.4 the control plane accepts every change that the webhook admits', {
   timeout: 120_000,
 }, async () => {
-  const property = fc.asyncProperty(specs, async ([first, second]) => {
+  const property = fc.property(specs, async ([first, second]) => {
     const before = await review(first);
     fc.pre(before.problems.length === 0);
     const spec = admitted(configOf(first, before.object as MongoDB), null);

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 90
     # The tests install Debian 12's packages, and create network namespaces and mounts as root.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     env:
       # GitHub's runners have only cgroup v2. Remove this on a runner with cgroup v1.

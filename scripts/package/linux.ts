@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { extract } from 'tar';
+import { extractSync } from 'tar';
 import pkg from '../../package.json' with { type: 'json' };
 import { PACKAGE_HOME, PACKAGED_UNITS } from '../../src/cli/features/setup/system.ts';
 import { cacheDirectory } from '../../src/install/settings.ts';
@@ -31,7 +31,7 @@ export function stage(
   const [tarball, root] = [path.join(directory, `belay-${pkg.version}.tgz`), path.join(directory, 'belay')];
   run('npm', ['pack', '--loglevel=error', '--pack-destination', directory], CHECKOUT);
   fs.mkdirSync(root);
-  extract({ file: tarball, cwd: root, strip: 1, sync: true });
+  extractSync({ file: tarball, cwd: root, strip: 1 });
   fs.copyFileSync(path.join(CHECKOUT, 'package-lock.json'), path.join(root, 'package-lock.json'));
   const target = ['--os=linux', `--cpu=${arch}`, '--libc=glibc', '--prefix=.', '--omit=dev'];
   const quiet = [
@@ -109,7 +109,14 @@ export function buildPackage(
     // restic's archive needs bzip2, rclone's unzip, and MongoDB's the curl, LDAP, SASL, LZMA and OpenSSL libraries.
     overrides: {
       deb: {
-        depends: ['libc6 (>= 2.34)', 'libstdc++6 (>= 11)', 'libgcc-s1', 'passwd', 'ca-certificates'],
+        depends: [
+          'libc6 (>= 2.34)',
+          'libstdc++6 (>= 11)',
+          'libgcc-s1',
+          'libatomic1',
+          'passwd',
+          'ca-certificates',
+        ],
         recommends: [
           'libpam-systemd',
           'bzip2',
@@ -125,7 +132,14 @@ export function buildPackage(
         suggests: ['nftables'],
       },
       rpm: {
-        depends: ['glibc >= 2.34', 'libstdc++ >= 11', 'libgcc', 'shadow-utils', 'ca-certificates'],
+        depends: [
+          'glibc >= 2.34',
+          'libstdc++ >= 11',
+          'libgcc',
+          'libatomic',
+          'shadow-utils',
+          'ca-certificates',
+        ],
         recommends: [
           'systemd-pam',
           'bzip2',

@@ -87,12 +87,12 @@ test('a missing or old Node is reported with a fix', async () => {
     writeFileSync(join(tools, 'node'), `#!/bin/sh\n${text}\n`);
     chmodSync(join(tools, 'node'), 0o755);
   };
-  script('echo v20.11.1');
+  script('echo v24.21.0');
   const old = await start(join(root, 'bin/belay'), ['version'], only).ended;
   expect(old).toMatchObject({ code: 1, out: '' });
-  expect(old.err).toContain('belay: needs Node 24 or later, found v20.11.1');
+  expect(old.err).toContain('belay: needs Node 26 or later, found v24.21.0');
   expect(old.err).toContain(`Fix: run 'npm ci' in ${root}`);
-  script('echo v24.0.0; [ "$1" = --version ] || echo "ran $*"');
+  script('echo v26.0.0; [ "$1" = --version ] || echo "ran $*"');
   expect((await start(join(root, 'bin/belay'), ['version'], only).ended).out).toContain(
     `ran --use-system-ca --disable-warning=ExperimentalWarning --no-concurrent-sparkplug --no-concurrent-recompilation ${root}/src/cli/main.ts version`,
   );
@@ -114,7 +114,7 @@ test('a missing or old Node is reported with a fix', async () => {
       );
   }
   const none = await start(join(root, 'bin/belay'), ['version'], { PATH: tools }).ended;
-  expect(none).toMatchObject({ code: 1, err: expect.stringContaining('needs Node 24 or later, found none') });
+  expect(none).toMatchObject({ code: 1, err: expect.stringContaining('needs Node 26 or later, found none') });
 });
 
 test('a closed pipe ends the process without an error', async () => {

@@ -305,7 +305,7 @@ test('Ctrl-C while waiting ends with 130', async () => {
 
 test('apply --wait waits until Ready', async () => {
   const waiting = cli.belay(['apply', '-f', '-', '--wait'], { stdin: `${ORDERS_YAML}---\n${USER_YAML}` });
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     await cli.api.clock.advance(SECOND);
     done = await Promise.race([
       waiting.then(() => true),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BSON, type Document, Double, Long, ObjectId } from 'mongodb';
 import { expect, test } from 'vitest';
 import { Comparison, firstOutOfOrder } from './compare.ts';
@@ -7,11 +7,11 @@ import { formatId, type Id, idOf, isQueryable, keyOf } from './ids.ts';
 const bytes = (document: Document): Buffer => Buffer.from(BSON.serialize(document));
 const idFor = (_id: unknown): Id => idOf(bytes({ _id }));
 
-test('a comparison names exactly the documents that differ, in any order and batches', () => {
+test('a comparison names exactly the documents that differ, in any order and batches', async () => {
   const side = fc.uniqueArray(fc.record({ _id: fc.nat(12), value: fc.nat(1) }), {
     selector: ({ _id }) => _id,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(side, side, fc.nat(5), fc.nat(12), (source, others, shared, split) => {
       const same = source.slice(0, shared);
       const target = [...same, ...others.filter(({ _id }) => !same.some((each) => each._id === _id))];

@@ -14,7 +14,7 @@ export const sizeOf = (documents: readonly Buffer[]): Bytes =>
 /** The documents of a BSON array, as views of its bytes. */
 function documentsIn(array: Buffer): Buffer[] {
   const documents: Buffer[] = [];
-  for (let at = 4; at < array.length - 1; ) {
+  for (let at = 4; at < array.length - 1;) {
     // Each element is a type, its index as a C string, and the document.
     while (array[at] !== 0) at++;
     const end = at + 1 + array.readInt32LE(at + 1);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../test/support/engine/clock.ts';
 import { Schedule } from './schedule.ts';
@@ -12,7 +12,7 @@ test('A7.2 after any sets and cancels, each key fires once, at its earliest time
     cancel: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(wish, { maxLength: 40 }), async (wishes) => {
+    fc.property(fc.array(wish, { maxLength: 40 }), async (wishes) => {
       const clock = new ManualClock();
       const start = clock.now();
       const rung: (readonly [string, number])[] = [];

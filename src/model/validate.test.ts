@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type MongoDB, memberSettings, parseDocuments, validate } from './index.ts';
 import { withoutNulls } from './schema/paths.ts';
@@ -210,7 +210,7 @@ test('at least one member must be able to become primary', () => {
   expect(messageAt(set({ memberConfig }), 'spec.memberConfig')).toMatch(/no member is electable/);
 });
 
-test('VAL-01 lists of any length against any number of members: accepted or a clean problem', () => {
+test('VAL-01 lists of any length against any number of members: accepted or a clean problem', async () => {
   const entry = fc.record(
     {
       votes: fc.constantFrom(0, 1, 2, 'x'),
@@ -220,7 +220,7 @@ test('VAL-01 lists of any length against any number of members: accepted or a cl
     },
     { requiredKeys: [] },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: -2, max: 60 }),
       fc.array(entry, { maxLength: 9 }),
@@ -236,7 +236,7 @@ test('VAL-01 lists of any length against any number of members: accepted or a cl
   );
 });
 
-test('VAL-01 no document whatever makes validation throw', () => {
+test('VAL-01 no document whatever makes validation throw', async () => {
   const values = fc.anything({ withNullPrototype: false, maxDepth: 4 });
   const shaped = fc.record({
     apiVersion: fc.constantFrom('belay.dev/v1', 'mongodb.com/v1', 'psmdb.percona.com/v1', 'v1', 7, null),
@@ -269,7 +269,7 @@ test('VAL-01 no document whatever makes validation throw', () => {
       ),
     ),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(values, shaped), (document) => {
       const result = validate(document);
       const outcomes = [result.object, result.secret, result.passedOver].filter((item) => item !== undefined);

@@ -58,8 +58,7 @@ export type S3Storage = Extract<StorageTarget, { type: 's3' }>;
 
 /** The storages that Belay reaches through rclone. restic's own S3 client cannot read earlier versions. */
 export type RcloneStorage =
-  | Exclude<StorageTarget, { type: 'filesystem' | 's3' }>
-  | (S3Storage & { readonly asOf: string });
+  Exclude<StorageTarget, { type: 'filesystem' | 's3' }> | (S3Storage & { readonly asOf: string });
 export const usesRclone = (one: StorageTarget): one is RcloneStorage =>
   one.type === 's3' ? one.asOf !== undefined : one.type !== 'filesystem';
 

@@ -253,7 +253,7 @@ const WRITES: Operations = {
   'transaction with create': (t) =>
     transaction(t, async (session) => {
       const created = await t.db.createCollection(t.fresh, { session, validator });
-      await created.createIndex({ serial: 1 }, { session, unique: true });
+      await created.createIndex({ serial: 1 }, { unique: true }, { session });
       await created.insertOne(t.document({ n: 'PRIVATE' }), { session, bypassDocumentValidation: true });
     }),
   'transaction over 16 MB': (t) =>

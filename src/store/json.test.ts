@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { plainJson } from './json.ts';
 
@@ -10,8 +10,8 @@ const isFixed = (value: unknown): boolean =>
   value === null ||
   (Object.isFrozen(value) && Object.values(value).every(isFixed));
 
-test('a value is stored as its JSON text would give it back, and nobody can change it any more', () => {
-  fc.assert(
+test('a value is stored as its JSON text would give it back, and nobody can change it any more', async () => {
+  await fc.assert(
     fc.property(anything, (value) => {
       const stored = plainJson(value, 'it', 1_000_000);
       expect(stored).toEqual(JSON.parse(JSON.stringify(value) ?? 'null'));
@@ -24,9 +24,9 @@ test('a value is stored as its JSON text would give it back, and nobody can chan
   expect(JSON.stringify(plainJson(odd, 'it', 1_000))).toBe(JSON.stringify(odd));
 });
 
-test('a value is refused exactly when its text has more bytes than are allowed', () => {
+test('a value is refused exactly when its text has more bytes than are allowed', async () => {
   const text = fc.string({ unit: 'binary', maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.dictionary(text, fc.oneof(text, fc.double(), fc.array(text))),
       fc.nat(200),

@@ -31,7 +31,7 @@ export async function readSealedMarks(db: Db, prefix: string): Promise<ReadonlyM
   const marks = new Map<string, string>();
   const end = afterPrefix(prefix);
   const nonce = sql<Uint8Array>`substr(sealed, ${sql.lit(NONCE.start + 1)}, ${sql.lit(NONCE.bytes)})`;
-  for (let last: string | null = null; ; ) {
+  for (let last: string | null = null; ;) {
     let select = db.selectFrom('sealed').select(['name', 'version', nonce.as('nonce')]);
     select = last === null ? select.where('name', '>=', prefix) : select.where('name', '>', last);
     if (end !== null) select = select.where('name', '<', end);

@@ -209,7 +209,7 @@ function listeningIn(table: string): readonly Socket[] {
     const file = openSync(table, 'r');
     try {
       const chunk = Buffer.alloc(CHUNK);
-      for (let read = 1; read > 0 && !/ (?!0A)[0-9A-F]{2} [0-9A-F]{8}:[0-9A-F]{8} /.test(text); ) {
+      for (let read = 1; read > 0 && !/ (?!0A)[0-9A-F]{2} [0-9A-F]{8}:[0-9A-F]{8} /.test(text);) {
         read = readSync(file, chunk, 0, CHUNK, null);
         text += chunk.toString('latin1', 0, read);
       }

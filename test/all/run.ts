@@ -48,7 +48,7 @@ class Run {
     });
     try {
       await this.#startCluster();
-      for (let spareCores = 0; this.#waiting.length + this.#jobs.size > 0; ) {
+      for (let spareCores = 0; this.#waiting.length + this.#jobs.size > 0;) {
         this.#startNext(spareCores);
         spareCores = await this.#measure();
         if (!this.#needsCluster()) await this.#stopCluster();

@@ -3,7 +3,7 @@
 /** Resources are applied too early, in random orders, and are left over from a deleted database. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { OWN_DATA, RECOVERY, Site } from '../support/kubernetes/deletions.ts';
@@ -92,7 +92,7 @@ describe.skipIf(ownCluster() === undefined)('resources in any order', { timeout:
       // Each document comes twice.
       const documents = [...directoryOf(name), ...directoryOf(name)];
       const shuffled = fc.shuffledSubarray(documents, { minLength: documents.length });
-      for (const document of fc.sample(shuffled, { seed: SEED + index, numRuns: 1 })[0]!)
+      for (const document of (await fc.sample(shuffled, { seed: SEED + index, numRuns: 1 }))[0]!)
         await team.apply(document);
       await team.phase(`restores.belay.dev/${name}`, 'Succeeded', 720_000);
       await team.phase(`backups.belay.dev/${name}`, 'Succeeded');

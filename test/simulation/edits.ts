@@ -62,11 +62,7 @@ export const OPERATION_TYPES = [
   'Resume',
 ] as const;
 type OperationType =
-  | (typeof OPERATION_TYPES)[number]
-  | 'StartBalancer'
-  | 'StopBalancer'
-  | 'Switchover'
-  | 'Resync';
+  (typeof OPERATION_TYPES)[number] | 'StartBalancer' | 'StopBalancer' | 'Switchover' | 'Resync';
 
 export type Edit = EditKind & { readonly at: Millis; readonly cluster: string };
 

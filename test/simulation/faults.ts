@@ -61,13 +61,7 @@ export type FaultKind =
       readonly autoMerge: boolean;
     };
 export type ManualChange =
-  | 'dropMonitor'
-  | 'changeBackup'
-  | 'dropRole'
-  | 'changeAdmin'
-  | 'dropAppUser'
-  | 'priorities'
-  | 'votes';
+  'dropMonitor' | 'changeBackup' | 'dropRole' | 'changeAdmin' | 'dropAppUser' | 'priorities' | 'votes';
 export type Fault = FaultKind & { readonly at: Millis };
 
 /** Probabilities of small failures, per call. */

@@ -24,7 +24,7 @@ export async function restartShards(shards: number, parallel: number | string = 
   }).ctx;
   const { timeline, trace } = sim;
   const until = async (reached: () => boolean): Promise<void> => {
-    for (const end = timeline.now + 10 * MINUTE; !reached(); ) {
+    for (const end = timeline.now + 10 * MINUTE; !reached();) {
       await timeline.run(timeline.now + 100, () => true);
       if (trace.violation !== null || timeline.now > end)
         throw new Error(trace.violation?.message ?? 'timed out');

@@ -372,7 +372,7 @@ export class Run {
     const tried = trying();
     // A member can lag briefly after it loses its sync source.
     let lagged = false;
-    for (const until = timeline.now + quietOf(this.ctx.scenario.seed); timeline.now < until && going(); ) {
+    for (const until = timeline.now + quietOf(this.ctx.scenario.seed); timeline.now < until && going();) {
       await timeline.run(Math.min(until, timeline.now + POLL_INTERVAL), going);
       lagged ||= objectsOf(this.#sim, 'MongoDB').some((object) =>
         setsOf(object).some((set) => anyMemberLags(this.#sim, set)),

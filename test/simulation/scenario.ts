@@ -43,12 +43,7 @@ export interface ShardedPlan {
 
 /** The same seed gives an unrelated scenario for replica sets and for a sharded cluster. */
 export type ScenarioKind =
-  | 'replicaSets'
-  | 'seeded'
-  | 'sharded'
-  | 'maintained'
-  | 'maintainedSharded'
-  | 'parallel';
+  'replicaSets' | 'seeded' | 'sharded' | 'maintained' | 'maintainedSharded' | 'parallel';
 
 export type RunKind = ScenarioKind | 'damaged' | 'damagedSharded';
 

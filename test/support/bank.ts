@@ -222,7 +222,7 @@ export const divideShards = (db: Database): Promise<string> =>
         : null;
     };
     const search = async (): Promise<string> => {
-      for (const end = Date.now() + db.stack.patience; Date.now() < end; ) {
+      for (const end = Date.now() + db.stack.patience; Date.now() < end;) {
         const time = await attempt().finally(() => kill(pid, 'SIGCONT'));
         if (time !== null) return time;
       }

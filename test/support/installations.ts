@@ -53,7 +53,7 @@ export async function fromBucketAlone(
   try {
     // A killed process keeps its port for a moment.
     for (const [i, listener] of listeners.entries())
-      for (const end = Date.now() + PATIENCE; !listener.listening && Date.now() < end; )
+      for (const end = Date.now() + PATIENCE; !listener.listening && Date.now() < end;)
         await once(listener.listen(members[i]?.port, '127.0.0.1'), 'listening').catch(() => sleep(250));
     // These show that the listeners have the addresses that the snapshot names.
     for (const { host, port } of members) await once(connect(Number(port), host).resume(), 'close');

@@ -95,7 +95,7 @@ export async function preservedDocuments(
 function readBsonFile(file: string): readonly Document[] {
   const bytes = readFileSync(file);
   const documents: Document[] = [];
-  for (let at = 0; at < bytes.length; )
+  for (let at = 0; at < bytes.length;)
     at = BSON.deserializeStream(bytes, at, 1, documents, documents.length, {});
   return documents;
 }

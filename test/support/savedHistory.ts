@@ -1,5 +1,5 @@
 /** Oplog archives that are written without a server, and searches of them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BSON, type Document, Long, Timestamp, UUID } from 'mongodb';
 import { SegmentDraft } from '../../src/backup/archive/frames.ts';
 import { ArchiveKeys } from '../../src/backup/archive/keys.ts';
@@ -125,7 +125,11 @@ function actionOf(kind: number, db: string, name: string, size: number): readonl
 }
 
 /** Overlapping workloads and mistakes of every kind, whose entries are dealt out to the replica sets. */
-export function randomHistories(seed: number, seconds: number, replicaSets: number): readonly History[] {
+export async function randomHistories(
+  seed: number,
+  seconds: number,
+  replicaSets: number,
+): Promise<readonly History[]> {
   const action = fc.record({
     start: fc.integer({ min: 1, max: seconds }),
     kind: fc.nat(1_000),
@@ -135,7 +139,7 @@ export function randomHistories(seed: number, seconds: number, replicaSets: numb
   });
   const bySecond = Array.from({ length: seconds + 1 }, (): Document[] => []);
   const numRuns = Math.ceil(seconds / 30);
-  for (const { start, kind, db, name, size } of fc.sample(action, { seed, numRuns, unbiased: true }))
+  for (const { start, kind, db, name, size } of await fc.sample(fc.noBias(action), { seed, numRuns }))
     for (const [offset, entries] of actionOf(kind, db, name, size).entries())
       bySecond[start + offset]?.push(...entries);
   return Array.from(

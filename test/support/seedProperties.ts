@@ -1,4 +1,4 @@
 /** Vitest setup file: property tests draw the same cases in every run. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 fc.configureGlobal({ seed: 20_240_229 });

@@ -1,5 +1,5 @@
 /** Compares collections that were restored under new names with their originals. */
-import type { CreateIndexesOptions, Db, Document } from 'mongodb';
+import type { Db, Document, IndexOptions } from 'mongodb';
 import type { RecordedState } from '../../src/selftest/state.ts';
 
 const EXPIRY = /\["expireAfterSeconds",\d+\],|,?\["expireAfterSeconds",\d+\]/;
@@ -13,7 +13,7 @@ export const stateUnder = (state: RecordedState, prefix: string): RecordedState 
   );
 
 const OLD = new Date(1e12);
-export const PARTIAL_TTL: CreateIndexesOptions = {
+export const PARTIAL_TTL: IndexOptions = {
   expireAfterSeconds: 20,
   partialFilterExpression: { kind: 'short' },
 };

@@ -1,5 +1,5 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Privilege } from '../contracts.ts';
 import { builtinGrants } from './builtin-roles.ts';
@@ -41,7 +41,7 @@ const mechanisms = fc.constantFrom<ScramMechanism>('SCRAM-SHA-1', 'SCRAM-SHA-256
 test('SCRAM proves the right password and no other', async () => {
   const password = fc.stringMatching(/^[ -~]{1,20}$/);
   await fc.assert(
-    fc.asyncProperty(mechanisms, password, password, async (mechanism, right, tried) => {
+    fc.property(mechanisms, password, password, async (mechanism, right, tried) => {
       const credentials = makeCredentials(mechanism, await preparePassword(mechanism, 'u', right), 1000);
       const conversation = ScramConversation.start(mechanism, Buffer.from('n,,n=u,r=abc'), [credentials])!;
       const { message, verify } = clientProof(

@@ -44,7 +44,7 @@ function item(bytes: Uint8Array, at: number): Item {
 }
 
 function* items(bytes: Uint8Array): Generator<Item> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const one = item(bytes, at);
     yield one;
     at = one.next;

@@ -27,27 +27,7 @@ export const BSON_OPTIONS = {
 
 /** The server's type numbers, as `$type` takes them. */
 export type BsonType =
-  | -1
-  | 1
-  | 2
-  | 3
-  | 4
-  | 5
-  | 6
-  | 7
-  | 8
-  | 9
-  | 10
-  | 11
-  | 12
-  | 13
-  | 14
-  | 15
-  | 16
-  | 17
-  | 18
-  | 19
-  | 127;
+  -1 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16 | 17 | 18 | 19 | 127;
 
 /** The server's type aliases. */
 export const TYPE_ALIASES: Readonly<Record<BsonType, string>> = {

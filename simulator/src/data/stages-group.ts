@@ -162,7 +162,7 @@ function fillBuckets(
     .toSorted((left, right) => compareValues(left.value, right.value, collator));
   const size = Math.max(1, Math.round(rows.length / buckets));
   const parts: (typeof rows)[] = [];
-  for (let at = 0; at < rows.length; ) {
+  for (let at = 0; at < rows.length;) {
     let end = parts.length === buckets - 1 ? rows.length : Math.min(rows.length, at + size);
     // Equal values stay in one bucket.
     while (end < rows.length && compareValues(rows[end]!.value, rows[end - 1]!.value, collator) === 0)

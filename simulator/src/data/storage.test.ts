@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Document } from 'bson';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { DataStore } from '../contracts.ts';
 import { plain } from './bson.ts';
@@ -216,7 +216,7 @@ test('SIM a full disk is a clear failure', () => {
 test('SIM whatever was written, a process killed at any point finds it again, through any number of checkpoints', async () => {
   let run = 0;
   await fc.assert(
-    fc.asyncProperty(steps, steps, fc.boolean(), async (first, second, rollback) => {
+    fc.property(steps, steps, fc.boolean(), async (first, second, rollback) => {
       const path = join(folder, `run-${run++}`);
       const store = open(path, { checkpointBytes: 1_500 });
       const clock = contextWithClock();

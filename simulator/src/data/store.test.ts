@@ -1,5 +1,5 @@
 import { type Document, Int32, Long, ObjectId, Timestamp, UUID } from 'bson';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { DataStore, OplogEntry } from '../contracts.ts';
 import { plain } from './bson.ts';
@@ -276,8 +276,8 @@ test('SIM the local database: documents by key, the log, unreplicated collection
 
 // ── the log ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('SIM rollback restores exactly the earlier state', () => {
-  fc.assert(
+test('SIM rollback restores exactly the earlier state', async () => {
+  await fc.assert(
     fc.property(steps, steps, (first, second) => {
       const store = openMemoryStore();
       const clock = contextWithClock();
@@ -293,8 +293,8 @@ test('SIM rollback restores exactly the earlier state', () => {
   );
 });
 
-test('SIM a member that applies the log has the same data', () => {
-  fc.assert(
+test('SIM a member that applies the log has the same data', async () => {
+  await fc.assert(
     fc.property(steps, (all) => {
       const primary = openMemoryStore();
       const clock = contextWithClock();
@@ -310,8 +310,8 @@ test('SIM a member that applies the log has the same data', () => {
   );
 });
 
-test('SIM an initial sync that copied later data and then applies the log from an earlier point ends the same', () => {
-  fc.assert(
+test('SIM an initial sync that copied later data and then applies the log from an earlier point ends the same', async () => {
+  await fc.assert(
     fc.property(steps, steps, (first, second) => {
       const primary = openMemoryStore();
       const clock = contextWithClock();

@@ -1,6 +1,6 @@
 /** Test helpers: arbitrary documents, and a store with a running clock. */
 import { type Document, Long, Timestamp } from 'bson';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type DataStore, type OpTime, ServerError, type WriteContext } from '../contracts.ts';
 import { plain } from './bson.ts';
 

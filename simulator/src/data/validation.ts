@@ -93,7 +93,7 @@ function fillTimestamps(document: Document, context: WriteContext): Document {
   let result = document;
   let increment = 1;
   for (const [name, value] of Object.entries(document)) {
-    if (name === '_id' || typeOf(value) !== 17 || !(value as Timestamp).isZero()) continue;
+    if (name === '_id' || typeOf(value) !== 17 || (value as Timestamp).toBigInt() !== 0n) continue;
     const now = new Timestamp({ t: Math.floor(context.wall.getTime() / 1000), i: increment });
     increment += 1;
     result = { ...result, [name]: now };

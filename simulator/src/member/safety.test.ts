@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Lab, type LabNode } from './lab.ts';
 import { type OpTime, opTimeText, reached, sameOpTime } from './optime.ts';
@@ -167,8 +167,8 @@ const schedule = fc.tuple(
   fc.array(action, { minLength: 10, maxLength: 60 }),
 );
 
-test('under any schedule of crashes, partitions, losses and commands there is one primary per term and nothing committed is lost', () => {
-  fc.assert(
+test('under any schedule of crashes, partitions, losses and commands there is one primary per term and nothing committed is lost', async () => {
+  await fc.assert(
     fc.property(schedule, ([size, seed, loss, steps]) => {
       const { lab, observer } = play(size, seed, loss, steps);
       expect(observer.breaches).toEqual([]);
@@ -191,8 +191,8 @@ const RING: [number, number, number, Action[]] = [
   ],
 ];
 
-test('when faults end, a set with all members up has one primary again and equal logs', () => {
-  fc.assert(
+test('when faults end, a set with all members up has one primary again and equal logs', async () => {
+  await fc.assert(
     fc.property(schedule, ([size, seed, , steps]) => {
       const { lab, observer } = play(size, seed, 0, steps);
       lab.heal();

@@ -94,7 +94,7 @@ export class PeerConnection {
 
   private constructor(socket: Socket) {
     this.#socket = socket;
-    socket.on('data', (chunk) => this.#onData(chunk));
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('error', (failure) => this.#fail(failure));
     socket.on('close', () => this.#fail(new Error('Connection closed by peer')));
   }

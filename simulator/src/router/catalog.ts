@@ -70,7 +70,7 @@ export class Catalog {
     };
     const reply = await this.#config.call(db, command, { resend: 'always', timeout: READ_LIMIT });
     const documents: Document[] = [...reply['cursor'].firstBatch];
-    for (let id = reply['cursor'].id; !id.isZero(); ) {
+    for (let id = reply['cursor'].id; !id.isZero();) {
       const more = await this.#config.call(
         db,
         { getMore: id, collection, batchSize: ALL },

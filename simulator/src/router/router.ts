@@ -175,7 +175,7 @@ export class Router {
   /** The cluster time to tell others. */
   timeFields(): Document {
     const clusterTime = this.time.clusterTime();
-    if (clusterTime.isZero()) return {};
+    if (clusterTime.toBigInt() === 0n) return {};
     return { $clusterTime: { clusterTime, signature: NO_SIGNATURE } };
   }
 

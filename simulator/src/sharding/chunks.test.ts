@@ -1,5 +1,5 @@
 import { Long, MaxKey, MinKey, ObjectId, Timestamp, UUID } from 'bson';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { planBalance } from './balance.ts';
 import {
@@ -39,10 +39,10 @@ test('a hashed collection begins spread over all shards, a ranged one on its pri
   expect(ownersOf(start(ranged))).toEqual(['s0']);
 });
 
-test('any splits and moves leave every key with exactly one owner, and the version grows', () => {
+test('any splits and moves leave every key with exactly one owner, and the version grows', async () => {
   const key = fc.integer({ min: -1000, max: 1000 });
   const step = fc.record({ from: key, to: key, shard: fc.constantFrom('s0', 's1', 's2') });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20 }), fc.array(key), (steps, probes) => {
       let chunks = start(ranged);
       const owners = new Map<number, string>(probes.map((probe) => [probe, 's0']));
@@ -101,7 +101,7 @@ test('the key of a document: missing is null, arrays have none', () => {
 
 // ── targeting ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('every document is found on the shards its own query is sent to', () => {
+test('every document is found on the shards its own query is sent to', async () => {
   const value = fc.oneof(
     fc.integer(),
     fc.string(),
@@ -111,7 +111,7 @@ test('every document is found on the shards its own query is sent to', () => {
   );
   const pattern = parsePattern({ a: 'hashed', b: 1 });
   const table = tableOf(pattern, start(pattern));
-  fc.assert(
+  await fc.assert(
     fc.property(value, value, (a, b) => {
       const owner = ownerOf(table, keyOf(pattern, { a, b })!);
       for (const query of [

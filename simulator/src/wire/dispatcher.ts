@@ -308,7 +308,7 @@ export class Dispatcher {
     const reply = { ...given, ok: new Double(asNumber(given['ok']) ?? 1) } as Document;
     if (replication === null) return reply;
     const clusterTime = replication.clusterTime();
-    if (clusterTime.isZero()) return reply;
+    if (clusterTime.toBigInt() === 0n) return reply;
     reply['$clusterTime'] ??= { clusterTime, signature: NO_SIGNATURE };
     const majority = isDocument(command['readConcern']) && command['readConcern']['level'] === 'majority';
     const opTime = majority ? replication.majorityCommitted() : replication.lastApplied();

@@ -1,5 +1,5 @@
 import { Double, Int32, Long } from 'bson';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compressBody, expandBody, negotiateCompression } from './compression.ts';
 import { crc32c } from './crc32c.ts';
@@ -9,8 +9,8 @@ import { encodeMsg, encodeMsgBody, parseMsg, parseQuery } from './message.ts';
 
 const body = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes));
 
-test('messages come out whole, however the stream is cut', () => {
-  fc.assert(
+test('messages come out whole, however the stream is cut', async () => {
+  await fc.assert(
     fc.property(
       fc.array(body, { minLength: 1, maxLength: 8 }),
       fc.array(fc.nat(400), { maxLength: 12 }),
@@ -46,9 +46,9 @@ const value = fc.oneof(
   fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map((n) => Long.fromBigInt(n)),
 );
 
-test('OP_MSG keeps documents with their number types, with and without checksum', () => {
+test('OP_MSG keeps documents with their number types, with and without checksum', async () => {
   const key = fc.stringMatching(/^[a-z]{1,6}$/);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(key, value, { maxKeys: 5 }), fc.boolean(), (fields, checksum) => {
       const command = { ping: new Int32(1), ...fields };
       const [frame] = new FrameReader().push(encodeMsg(1, 0, command, { checksum }));
@@ -89,8 +89,8 @@ test('document sequences become arrays of the command', () => {
   expect(() => parseMsg(Buffer.concat([message, message.subarray(4)]), null)).toThrow(WireFault);
 });
 
-test('compressed bodies come back, with every compressor the server knows', () => {
-  fc.assert(
+test('compressed bodies come back, with every compressor the server knows', async () => {
+  await fc.assert(
     fc.property(body, fc.constantFrom(0, 2, 3), (original, compressor) => {
       const expanded = expandBody(compressBody(compressor, OP_MSG, original));
       expect(expanded).toMatchObject({ opCode: OP_MSG, compressorId: compressor });

@@ -55,7 +55,7 @@ class Slicer {
   /** The next `length` bytes, or fewer at the end of the data. They are copied only if they span several buffers. */
   async take(length: Bytes): Promise<Buffer> {
     const parts: Buffer[] = [];
-    for (let missing = length; missing > 0 && (await this.hasMore()); ) {
+    for (let missing = length; missing > 0 && (await this.hasMore());) {
       const part = this.#rest.subarray(0, missing);
       this.#rest = this.#rest.subarray(part.length);
       missing -= part.length;

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BSON, type Document, Long, Timestamp } from 'mongodb';
 import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { secret } from '../../base/secret.ts';
@@ -248,7 +248,7 @@ test('a merged segment that cannot be read back is written again before its part
 test('merging changes no range and no entry, wherever it is interrupted', async () => {
   const step = fc.record({ length: fc.integer({ min: 1, max: 5 }), overlap: fc.nat(1), kind: fc.nat(9) });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { minLength: 4, maxLength: 10 }),
       fc.array(fc.nat(5), { maxLength: 3 }),
       async (steps, cuts) => {

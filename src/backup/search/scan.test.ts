@@ -21,7 +21,9 @@ const sharded = historyQuery(['shard0', 'shard1'], SECONDS);
 
 beforeAll(async () => {
   for (const { replicaSets } of [single, sharded])
-    for (const [index, history] of randomHistories(replicaSets.length, SECONDS, replicaSets.length).entries())
+    for (const [index, history] of (
+      await randomHistories(replicaSets.length, SECONDS, replicaSets.length)
+    ).entries())
       await saveHistory(files, replicaSets[index]!, history, {
         seconds: SECONDS,
         segmentSeconds: 170 + 63 * index,

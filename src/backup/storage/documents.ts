@@ -37,7 +37,7 @@ export class Reader {
   /** The unread bytes: at least `length` of them, unless the source has ended. */
   async peek(length: number): Promise<Buffer> {
     const parts = [this.#buffer];
-    for (let size = this.#buffer.length; size < length; ) {
+    for (let size = this.#buffer.length; size < length;) {
       const { done, value } = await bounded(systemClock, this.#source.next(), READ_TIMEOUT);
       if (done) break;
       parts.push(value);

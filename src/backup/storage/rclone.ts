@@ -102,7 +102,7 @@ function sftpFiles(server: RcloneServer): StorageFiles {
     ((await listing(server, directory, false)) ?? []).filter(({ key }) => key !== 'lost+found/');
   /** Yields files as it finds them, which shows progress. rclone's own recursion fails if a subdirectory is deleted meanwhile. */
   async function* walk(root: string): AsyncGenerator<StoredFile> {
-    for (const pending = [root]; pending.length > 0; )
+    for (const pending = [root]; pending.length > 0;)
       for (const entry of (await Promise.all(pending.splice(0, PARALLEL).map(entriesOf))).flat())
         if (entry.key.endsWith('/')) pending.push(entry.key);
         else yield entry;

@@ -23,7 +23,7 @@ async function* partsOf(data: AsyncIterable<Buffer>, partSize: Bytes): AsyncGene
   const part = Buffer.allocUnsafe(partSize);
   let filled = 0;
   for await (const chunk of data)
-    for (let offset = 0; offset < chunk.length; ) {
+    for (let offset = 0; offset < chunk.length;) {
       if (filled === partSize) {
         yield part;
         filled = 0;

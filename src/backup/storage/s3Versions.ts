@@ -50,7 +50,7 @@ export class EarlierVersions {
 
   async *list(root: string, shallow: boolean): AsyncGenerator<Partial<Directory>> {
     if (shallow) return yield await this.#directory(root);
-    for (const pending = [root]; pending.length > 0; ) {
+    for (const pending = [root]; pending.length > 0;) {
       const batch = pending.splice(0, PARALLEL).map((prefix) => this.#directory(prefix));
       for (const { Contents, CommonPrefixes } of await Promise.all(batch)) {
         for (const { Prefix } of CommonPrefixes) pending.push(Prefix);

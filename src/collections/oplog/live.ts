@@ -26,7 +26,7 @@ export async function entriesUntil(
 
 /** The entries of the transaction that ends with `ts`, newest first, as far as the oplog has them. */
 export async function* transactionUntil(client: MongoClient, ts: bigint): AsyncGenerator<RawDocument> {
-  for (let next = ts; next > 0n; ) {
+  for (let next = ts; next > 0n;) {
     const [entry] = await Array.fromAsync(readEntries(client, { ts: new Timestamp(next) }, { limit: 1 }));
     if (entry === undefined) return;
     yield entry;

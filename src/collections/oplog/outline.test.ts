@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BSON, type Document, Timestamp } from 'mongodb';
 import { expect, test } from 'vitest';
 import { RawDocument } from '../rawDocument.ts';
@@ -74,8 +74,8 @@ const outlined = (each: Outline): unknown[] => [
   each.document.bytes,
 ];
 
-test('an outline has the same fields and operations as the parsed entry', () => {
-  fc.assert(
+test('an outline has the same fields and operations as the parsed entry', async () => {
+  await fc.assert(
     fc.property(fc.array(entry, { maxLength: 4 }), (entries) => {
       const documents = entries.map(RawDocument.from);
       const [bytes, outline] = [Buffer.concat(documents.map((each) => each.bytes)), new Outline()];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { anyFleet } from '../../../test/support/maintenance/fleets.ts';
 import { type PlainMode, plainOf, plainPass } from '../../../test/support/maintenance/recount.ts';
@@ -194,8 +194,8 @@ class Bench {
   }
 }
 
-test('C5.4 S13 after any history, the grants equal those of the reference implementation', () => {
-  fc.assert(
+test('C5.4 S13 after any history, the grants equal those of the reference implementation', async () => {
+  await fc.assert(
     fc.property(anyFleet, events, (spec, list) => {
       const bench = new Bench(spec);
       for (const e of list) {
@@ -223,8 +223,8 @@ const isGranted = (
 
 const target = fc.record({ host: fc.boolean(), at: fc.nat(40) });
 
-test('C2 S13 strong implies weak, and weak implies force', () => {
-  fc.assert(
+test('C2 S13 strong implies weak, and weak implies force', async () => {
+  await fc.assert(
     fc.property(anyFleet, events, target, (spec, list, asked) => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);
@@ -237,8 +237,8 @@ test('C2 S13 strong implies weak, and weak implies force', () => {
   );
 });
 
-test('S13 a further lock never allows more', () => {
-  fc.assert(
+test('S13 a further lock never allows more', async () => {
+  await fc.assert(
     fc.property(
       anyFleet,
       events,
@@ -263,8 +263,8 @@ test('S13 a further lock never allows more', () => {
   );
 });
 
-test('C1.1 S13 an atomic group is granted whole or not at all', () => {
-  fc.assert(
+test('C1.1 S13 an atomic group is granted whole or not at all', async () => {
+  await fc.assert(
     fc.property(anyFleet, events, fc.array(target, { minLength: 2, maxLength: 4 }), (spec, list, targets) => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);
@@ -288,10 +288,10 @@ const allHealthy = (spec: FleetSpec): FleetSpec => ({
   groups: (spec.groups ?? []).map((g) => ({ ...g, vdisks: g.vdisks.map((v) => ({ ...v, ok: true })) })),
 });
 
-test('C1.1 C1.2 an atomic group is rejected exactly if it could never be granted', () => {
+test('C1.1 C1.2 an atomic group is rejected exactly if it could never be granted', async () => {
   const groups = fc.array(target, { minLength: 2, maxLength: 3 });
   let rejected = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(anyFleet, events, groups, fc.constantFrom(...MODES), (spec, list, targets, mode) => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);
@@ -310,8 +310,8 @@ test('C1.1 C1.2 an atomic group is rejected exactly if it could never be granted
   expect(rejected).toBeGreaterThan(RUNS.numRuns / 10);
 });
 
-test('C1.5 S13 a dry run changes nothing', () => {
-  fc.assert(
+test('C1.5 S13 a dry run changes nothing', async () => {
+  await fc.assert(
     fc.property(anyFleet, events, event, (spec, list, last) => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);
@@ -325,8 +325,8 @@ test('C1.5 S13 a dry run changes nothing', () => {
   );
 });
 
-test('C1.6 a restart changes no decision', () => {
-  fc.assert(
+test('C1.6 a restart changes no decision', async () => {
+  await fc.assert(
     fc.property(anyFleet, events, events, (spec, before, after) => {
       const straight = new Bench(spec);
       for (const e of before) straight.play(e);
@@ -342,8 +342,8 @@ test('C1.6 a restart changes no decision', () => {
   );
 });
 
-test('MNT-04 S13 the counters are restored when all locks are released', () => {
-  fc.assert(
+test('MNT-04 S13 the counters are restored when all locks are released', async () => {
+  await fc.assert(
     fc.property(anyFleet, events, (spec, list) => {
       const bench = new Bench(spec);
       for (const e of list) bench.play(e);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FakeFleet, fakeReplicaSet } from '../../../test/support/maintenance/fakeFleet.ts';
 import { HOSTS, host, task } from '../../../test/support/maintenance/stage.ts';
@@ -31,7 +31,7 @@ test('C5.4 MNT-28 a decision after one database has changed reads no other datab
   expect(reads).toBe(0);
 });
 
-test('C5.4 a fleet that is updated in place decides like one built from scratch', () => {
+test('C5.4 a fleet that is updated in place decides like one built from scratch', async () => {
   const hosts = ['h0', 'h1', 'h2', 'h3', 'h4', 'h5'];
   const change = fc.record({
     name: fc.constantFrom('a', 'b', 'c'),
@@ -46,7 +46,7 @@ test('C5.4 a fleet that is updated in place decides like one built from scratch'
         createTask(manager, task('dry', [name], { mode: 'weak', dryRun: true }), 0).groups[0]?.[0]?.reason ===
         'OK',
     );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 10 }), (changes) => {
       const source = new FakeFleet({ hosts: { nodes: [], hosts: ['h0', 'h1'] } });
       const live = new LiveFleet(source, limit);

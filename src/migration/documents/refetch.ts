@@ -50,7 +50,7 @@ async function fetch(
 }
 
 function* groupsOf(collection: Collection, ids: readonly Id[]): Generator<readonly Id[]> {
-  for (let end = 0; end < ids.length; ) {
+  for (let end = 0; end < ids.length;) {
     const start = end;
     for (let size = 0; end < ids.length && end - start < collection.idsPerFetch && size < BATCH_BYTES; end++)
       size += ids[end]!.length;

@@ -45,7 +45,7 @@ async function majorityPosition(client: MongoClient, greeting: Document): Promis
   const { lastWrite } = greeting;
   const ts: Timestamp | undefined = lastWrite?.majorityOpTime?.ts;
   // A primary has no commit point until a majority has its first write.
-  return ts === undefined || ts.isZero() ? latestPosition(client) : findPosition(client, lastUntil(ts));
+  return ts?.toBigInt() ? findPosition(client, lastUntil(ts)) : latestPosition(client);
 }
 
 const latestPosition = (client: MongoClient): Promise<FeedPosition> =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { keptFields, type MongoDB, type MongoDBUser, parseDocuments, validate } from '../index.ts';
 
@@ -81,7 +81,7 @@ opsMangaer: {}
   for (const name of [...names, 'somethingNew', 'opsMangaer']) expect(kept[name], name).toEqual(given[name]);
 });
 
-test('B1.3 every field of a document is converted, reported or refused', () => {
+test('B1.3 every field of a document is converted, reported or refused', async () => {
   const spec = fc.dictionary(
     fc.constantFrom(
       'service',
@@ -101,7 +101,7 @@ test('B1.3 every field of a document is converted, reported or refused', () => {
     ),
     fc.constantFrom({ a: 1 }, { persistence: {} }, 'x', 3, [], [{}], true),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(spec, (extra) => {
       const result = validate({
         apiVersion: 'mongodb.com/v1',

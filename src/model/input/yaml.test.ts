@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseDocuments } from '../index.ts';
 
@@ -101,7 +101,7 @@ test('a few honest aliases are resolved', () => {
   expect(one('a: &x {b: 1}\nc: *x\n')?.value).toEqual({ a: { b: 1 }, c: { b: 1 } });
 });
 
-test('no text whatever makes parsing throw, and __proto__ changes nothing', () => {
+test('no text whatever makes parsing throw, and __proto__ changes nothing', async () => {
   const pieces = fc.array(
     fc.constantFrom(
       'a',
@@ -127,7 +127,7 @@ test('no text whatever makes parsing throw, and __proto__ changes nothing', () =
       '? ',
     ),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.string(),

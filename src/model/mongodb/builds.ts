@@ -33,8 +33,7 @@ export interface BuildRequest {
 }
 
 export type BuildChoice =
-  | { readonly kind: 'chosen'; readonly version: string }
-  | { readonly kind: 'probing' | 'none' };
+  { readonly kind: 'chosen'; readonly version: string } | { readonly kind: 'probing' | 'none' };
 
 /**
  * Ranks the builds of a series: not known to fail on a host, offered by the most hosts, preferred, same ICU as the data,

@@ -152,6 +152,7 @@ export function preparationCommands(entry: CatalogBuild): readonly PreparationCo
       'ca-certificates',
       'curl',
       'gnupg',
+      'libatomic1',
       'lsb-release',
     ],
     ['curl', '-fsSL', '-o', RELEASE_PACKAGE_FILE, RELEASE_PACKAGE_URL],

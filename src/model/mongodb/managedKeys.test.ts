@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   flattenConfig,
@@ -59,7 +59,7 @@ test.each(FORMS)('A9.5 CFG-03 %s is refused in dotted, nested and mixed form and
   }
 });
 
-test('CFG-02 a key is either kept for rendering or refused, never lost', () => {
+test('CFG-02 a key is either kept for rendering or refused, never lost', async () => {
   const keys = fc.constantFrom(
     ...FORMS,
     'operationProfiling.mode',
@@ -67,7 +67,7 @@ test('CFG-02 a key is either kept for rendering or refused, never lost', () => {
     'net.maxIncomingConnections',
     'setParameter.transactionLifetimeLimitSeconds',
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(keys, { maxLength: 8 }), fc.boolean(), (list, deep) => {
       const config = Object.assign(
         {},

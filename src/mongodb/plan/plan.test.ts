@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, host, observed, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { backoff } from '../../base/backoff.ts';
@@ -439,8 +439,8 @@ test('STK-11 STK-04 a wrong first configuration is corrected directly while the 
   ]);
 });
 
-test('A2.5 A2.7 any order of outcomes keeps the backup state and records each member completely', () => {
-  fc.assert(
+test('A2.5 A2.7 any order of outcomes keeps the backup state and records each member completely', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(2), fc.constantFrom('done', 'failed', 'unknown')), { maxLength: 30 }),
       (draws) => {

@@ -22,7 +22,7 @@ test('a database does not stay Healthy while the operator may not list its pods'
   };
   const election = { isLeader: true, identity: { name: 'belay/belay-operator' } };
   const context = { cache, election, log: { warn: vi.fn() }, sessions: new Map() } as unknown as Context;
-  const saveStatus = vi.spyOn(Scope.prototype, 'saveStatus').mockResolvedValue();
+  const saveStatus = vi.spyOn(Scope.prototype, 'saveStatus').mockResolvedValue(undefined as never);
   const event = vi.spyOn(Scope.prototype, 'event').mockResolvedValue();
   const manager = new Manager(context, { reconciles: { startTimer: () => () => 0 } } as never, systemClock);
   onTestFinished(async () => {

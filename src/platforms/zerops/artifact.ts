@@ -36,7 +36,7 @@ function ownNode(): string {
     return process.execPath;
   throw usage(
     "Zerops cannot run this machine's Node executable",
-    'set --zerops-node to bin/node of the official Node 24 build for linux-x64',
+    'set --zerops-node to bin/node of the official Node 26 build for linux-x64',
   );
 }
 

@@ -99,7 +99,7 @@ export function deployYaml(
   return toYaml({ zerops: [{ setup, deploy, run }] });
 }
 
-/** The agent installs builds that have no package pin. */
+/** The agent installs builds that have no package pin. Its Node needs libatomic. */
 function preparation(version: string): readonly PreparationCommand[] {
   const command = (line: string): PreparationCommand => ({
     argv: line.split(' '),
@@ -107,9 +107,10 @@ function preparation(version: string): readonly PreparationCommand[] {
   });
   const build = findBuild(version);
   if (build === undefined)
-    return ['apt-get update', 'apt-get install -y --no-install-recommends bzip2 ca-certificates curl'].map(
-      command,
-    );
+    return [
+      'apt-get update',
+      'apt-get install -y --no-install-recommends bzip2 ca-certificates curl libatomic1',
+    ].map(command);
   const mask = (unit: string): PreparationCommand =>
     command(`ln -sf /dev/null /etc/systemd/system/${unit}.service`);
   // The package's own mongod would take the member's port.

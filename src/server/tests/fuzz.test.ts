@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type ApiRig, app, host, makeApi, ORDERS, orders } from '../../../test/support/server/rig.ts';
 import { KINDS } from '../../model/index.ts';
@@ -50,13 +50,9 @@ test('VAL-01 S8 no document, whatever is in it, makes the server fail', async ()
     }),
   );
   await fc.assert(
-    fc.asyncProperty(
-      document,
-      fc.constantFrom('', '?dryRun=validate', '?dryRun=plan'),
-      async (body, query) => {
-        await checked(rig, await rig.call('POST', `/api/v1/apply${query}`, { body: JSON.stringify(body) }));
-      },
-    ),
+    fc.property(document, fc.constantFrom('', '?dryRun=validate', '?dryRun=plan'), async (body, query) => {
+      await checked(rig, await rig.call('POST', `/api/v1/apply${query}`, { body: JSON.stringify(body) }));
+    }),
     { numRuns: 400, seed: SEED },
   );
   await rig.close();
@@ -66,7 +62,7 @@ test('no patch makes the server fail or leaves an object that does not pass its 
   const rig = await makeApi();
   await rig.call('PUT', ORDERS, { body: orders() });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.oneof(
         json,
         mangled,
@@ -130,7 +126,7 @@ test('no path, query or header makes the server fail', async () => {
   );
   const method = fc.constantFrom('GET', 'POST', 'PUT', 'PATCH', 'DELETE', 'HEAD', 'OPTIONS');
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       method,
       fc.array(word, { maxLength: 7 }),
       query,

@@ -27,7 +27,7 @@ async function readBackwards(since: number, until: number | undefined, enough: n
     return { lines: LINES.slice(from, to), cursor: String(to), more: to < end, gap: false };
   };
   let found: readonly string[] = [];
-  for (let window = await lastWindow(read, until); window.until >= since && found.length < enough; ) {
+  for (let window = await lastWindow(read, until); window.until >= since && found.length < enough;) {
     const { lines, next } = await readWindow(read, since, window);
     [found, window] = [[...lines, ...found], next];
   }

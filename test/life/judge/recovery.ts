@@ -36,7 +36,7 @@ async function followRemedies(
   holds: () => boolean,
 ): Promise<void> {
   const tried = new Set<string>();
-  for (const end = Date.now() + RECOVERY_LIMIT; !(await scenario.within(REMEDY_AFTER, holds)); ) {
+  for (const end = Date.now() + RECOVERY_LIMIT; !(await scenario.within(REMEDY_AFTER, holds));) {
     if (Date.now() > end) throw new Violation('Recovers', `${subject.name} did not become ${goal}`);
     const untried = (): string | undefined =>
       [...(subject.status.remedies ?? []), ...scenario.alerts.remedies(subject.name)]

@@ -149,7 +149,7 @@ function sorted(writes: readonly Pick<DestructiveWrite, 'position' | 'kind' | 'n
 test.for([1, 2, 3, 4, 5, 6])('release 0.4.0 finds the same writes in new segments: seed %i', async (seed) => {
   const released = await releasedModule<{ Scan: typeof Scan }>('0.4.0', 'src/backup/search/scan.ts');
   const seconds = 3_600;
-  const histories = randomHistories(seed, seconds, 1 + (seed % 3));
+  const histories = await randomHistories(seed, seconds, 1 + (seed % 3));
   const sets = histories.map((_, index) => `seed${seed}-${index}`);
   for (const [index, history] of histories.entries())
     await saveHistory(files, sets[index]!, history, { seconds, segmentSeconds: 40 * seed + 37 * index });

@@ -14,7 +14,7 @@ import { MONGODB } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
 const TASKS = '/api/v1/maintenance/tasks';
-const CASES = oracleCases(
+const CASES = await oracleCases(
   Number(process.env['BELAY_ORACLE_SEED'] ?? 1),
   Number(process.env['BELAY_ORACLE_CASES'] ?? 3),
 );

@@ -1,6 +1,7 @@
 /** Installs real PBM executables from an archive with the vendor's layout, served on loopback. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { create } from 'tar';
 import { expect, onTestFinished, test } from 'vitest';
@@ -33,10 +34,9 @@ test('A1.2 PBM is found on PATH, and installed from the vendor or a mirror', {
   const release = `percona-backup-mongodb-${version}`;
   const name = `${release}-${process.arch === 'arm64' ? 'aarch64' : 'x86_64'}.tar.gz`;
   const base = `/percona-backup-mongodb/${release}/binary/tarball`;
-  const archive = await create({ cwd: directory, prefix: release, gzip: { level: 0 } }, [
-    'pbm',
-    'pbm-agent',
-  ]).concat();
+  const archive = await buffer(
+    create({ cwd: directory, prefix: release, gzip: { level: 0 } }, ['pbm', 'pbm-agent']),
+  );
   const checksum = checksumLine(name, archive);
   site.files
     .set(`${base}/${name}`, archive)

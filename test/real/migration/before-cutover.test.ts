@@ -106,7 +106,8 @@ describe('a replica set with an arbiter', () => {
     await hang('alwaysOn');
     const build = items(pair.source.db('paused'), 'orders').createIndex(
       { k: 1 },
-      { unique: true, commitQuorum: 1 },
+      { unique: true },
+      { commitQuorum: 1 },
     );
     const run = pair.migration('paused')();
     const { risks } = await run.until((progress) => progress.risks?.indexBuilds?.length === 1);

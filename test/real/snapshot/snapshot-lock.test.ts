@@ -92,7 +92,7 @@ test('behind overlapping transactions, it waits and fails none of them', async (
     let older = await open();
     let isOver = false;
     const overlapping = (async () => {
-      for (await sleep(4000); !isOver; ) {
+      for (await sleep(4000); !isOver;) {
         const newer = await open();
         await sleep(4000);
         await older.commitTransaction();

@@ -19,7 +19,7 @@ async function take(
   const isSlow = 'bucket' in repository.storage && repository.storage.bucket === slowSnapshot?.storage;
   if (isSlow) world().slowSnapshot = undefined;
   log(`takes ${name}${isSlow ? ' slowly' : ''}`);
-  for (const end = startedAt + (isSlow ? slowSnapshot.millis : rng.below(10 * SECOND)); Date.now() < end; ) {
+  for (const end = startedAt + (isSlow ? slowSnapshot.millis : rng.below(10 * SECOND)); Date.now() < end;) {
     await sleep(3 * SECOND, signal);
     if (entry().cancel) return { state: 'cancelled', message: '' };
   }

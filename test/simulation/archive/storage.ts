@@ -109,7 +109,7 @@ export class Storage {
     const read = (key: string) => send('read', () => files.get(root + key) ?? null);
     return {
       async *list(directory, options) {
-        for (let after: string | undefined = ''; after !== undefined; ) {
+        for (let after: string | undefined = ''; after !== undefined;) {
           const listed: readonly StoredFile[] = await send('list', () =>
             page(root, directory, options?.shallow === true, after!),
           );

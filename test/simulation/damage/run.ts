@@ -198,7 +198,7 @@ class DamageRun {
   async #followAdvice(limit: Millis, isDone: () => boolean): Promise<boolean> {
     const { timeline, trace } = this.sim;
     const pace = this.sim.rng.fork('pace').pick([2, 5, 30]) * SECOND;
-    for (const end = timeline.now + limit; timeline.now < end && trace.violation === null; ) {
+    for (const end = timeline.now + limit; timeline.now < end && trace.violation === null;) {
       await this.#wait(pace);
       if (isDone()) return true;
       await this.#user.follow(this.#status);

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { buffer } from 'node:stream/consumers';
 import { create } from 'tar';
 import { scratch } from './scratch.ts';
 
@@ -32,7 +33,7 @@ export async function startSite(): Promise<Site> {
 export async function releaseArchive(script: (product: string) => string): Promise<Buffer> {
   const folder = scratch();
   for (const product of ['mongod', 'mongos']) folder.script(`release/bin/${product}`, script(product));
-  return create({ cwd: folder.path, gzip: true }, ['release']).concat().finally(folder.remove);
+  return buffer(create({ cwd: folder.path, gzip: true }, ['release'])).finally(folder.remove);
 }
 
 export const checksumLine = (name: string, content: Buffer): string =>

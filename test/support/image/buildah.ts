@@ -72,7 +72,7 @@ export class Buildah {
     return this.run('bud', '--layers', '--pull-never', ...volumes, ...options, '-t', tag, `/mnt/${context}`);
   }
 
-  /** Builds a substitute for each base image, such as `node:24.21.0-bookworm`. */
+  /** Builds a substitute for each base image, such as `node:26.15.1-bookworm`. */
   async buildBases(names: readonly string[]): Promise<void> {
     const { GOROOT, GOCACHE, GOMODCACHE, GOPROXY } = this.#go;
     const files = {

@@ -50,8 +50,9 @@ function add(root: string, source: string, target: string = source): void {
   fs.copyFileSync(source, file);
 }
 
+/** The libraries where the image's loader looks for them. The image lacks this machine's ld.so.cache. */
 const librariesOf = async (program: string): Promise<readonly string[]> =>
-  (await run('ldd', [program])).match(/\/\S+(?= \(0x)/g) ?? [];
+  (await run('ld.so', ['--inhibit-cache', '--list', program])).match(/(?<=\s)\/\S+/g) ?? [];
 
 const shell: Layer = {
   key: 'shell and system directories',

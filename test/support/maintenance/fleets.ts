@@ -1,5 +1,5 @@
 /** Random YDB and MongoDB fleets for property tests. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type {
   Erasure,
   FleetSpec,

@@ -1,5 +1,5 @@
 /** Seeded replica set configurations and member states for test/real/health/availability.test.ts. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export type Role = 'electable' | 'passive' | 'hidden' | 'nonVoting' | 'delayedVoter' | 'delayed';
 export type Fault = 'none' | 'frozen' | 'fsyncLocked' | 'recovering' | 'stopped';
@@ -49,5 +49,5 @@ const cases: fc.Arbitrary<OracleCase> = fc
   })
   .filter(isWritable);
 
-export const oracleCases = (seed: number, numRuns: number): readonly OracleCase[] =>
-  fc.sample(cases, { seed, numRuns, unbiased: true });
+export const oracleCases = (seed: number, numRuns: number): Promise<readonly OracleCase[]> =>
+  fc.sample(fc.noBias(cases), { seed, numRuns });

@@ -316,7 +316,7 @@ export class Histories {
 
   /** Runs the storage check and the reconcilers until nothing more is deleted. */
   async settle({ retains = true } = {}): Promise<void> {
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       await this.#check();
       const { input } = this;
       const [expired, pruning] = retains ? [expiredBackups(input), archivePruning(input)] : [[], []];

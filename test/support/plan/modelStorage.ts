@@ -91,7 +91,7 @@ export class ModelStorage {
   /** The writes after an entry and before a time. Throws at a gap. */
   #replay(path: string, archive: string, from: OpTime, until: Millis): Data {
     const writes: Millis[] = [];
-    for (let cursor = from; cursor.seconds * SECOND < until; ) {
+    for (let cursor = from; cursor.seconds * SECOND < until;) {
       const next = this.directories
         .get(path)
         ?.segments.find(

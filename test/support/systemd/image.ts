@@ -8,7 +8,7 @@ import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
 
 const CACHE = path.join(cacheDirectory(process.env), 'test-systemd');
-const PACKAGES = 'systemd-sysv,dbus,libpam-systemd,kmod,nftables,iproute2,curl,ca-certificates';
+const PACKAGES = 'systemd-sysv,dbus,libpam-systemd,kmod,nftables,iproute2,curl,ca-certificates,libatomic1';
 /** The guest has no udev, so a unit that needs a device would delay the boot. */
 const MASKED = ['serial-getty@.service', 'getty.target', 'timers.target', 'e2scrub_reap.service'];
 

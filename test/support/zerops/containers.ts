@@ -83,7 +83,7 @@ export class NamespaceContainers implements Containers {
       `--pid=/proc/${child.pid}/ns/pid_for_children`,
       exec.command,
     ];
-    for (const end = Date.now() + failureTimeout * 1000; Date.now() < end && child.exitCode === null; ) {
+    for (const end = Date.now() + failureTimeout * 1000; Date.now() < end && child.exitCode === null;) {
       await sleep(300);
       if (await promisify(execFile)('nsenter', probe).catch(() => false)) return;
     }

@@ -161,7 +161,7 @@ function serve(socket: Socket, sockets: Set<Socket>, answer: (command: Document)
   });
   socket.on('error', () => {});
   let buffer = Buffer.alloc(0);
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     buffer = Buffer.concat([buffer, chunk]);
     while (buffer.length >= HEADER && buffer.length >= buffer.readInt32LE(0)) {
       const message = buffer.subarray(0, buffer.readInt32LE(0));

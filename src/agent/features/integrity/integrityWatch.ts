@@ -102,7 +102,7 @@ export class IntegrityWatch {
   /** Without a stored position, it starts at the end: the log of an earlier release may describe data that is gone. */
   #readLog(): void {
     this.#cursor ??= readText(this.#cursorFile) || null;
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const page = readLog(this.#options.paths.log, 0, this.#cursor);
       this.#evidence.push(...page.lines.flatMap((line) => evidenceIn(line) ?? []));
       this.#cursor = page.cursor;

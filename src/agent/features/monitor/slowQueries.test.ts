@@ -1,7 +1,7 @@
 import { appendFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { ManualClock } from '../../../../test/support/engine/clock.ts';
 import { HOUR, MINUTE } from '../../../base/units.ts';
@@ -43,7 +43,7 @@ test('a mirrored read is not counted as an execution', () => {
   expect(entries.parse(line(NOW), 0)).not.toBeNull();
 });
 
-test('no value, and no key of a literal document, is part of a shape', () => {
+test('no value, and no key of a literal document, is part of a shape', async () => {
   const { literal } = fc.letrec((tie) => ({
     literal: fc.oneof(
       { maxDepth: 3 },
@@ -53,7 +53,7 @@ test('no value, and no key of a literal document, is part of a shape', () => {
       tie('literal').map((value) => ({ CANARY: 1, $gt: value })),
     ),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(literal, (value) => {
       const filter = {
         a: value,

@@ -44,7 +44,7 @@ export function samplingWindows(log: string): readonly SamplingWindow[] {
 }
 
 function* linesWithLease(bytes: Buffer): Generator<string> {
-  for (let at = bytes.indexOf(LEASE_PREFIX); at >= 0; ) {
+  for (let at = bytes.indexOf(LEASE_PREFIX); at >= 0;) {
     const end = bytes.indexOf('\n', at);
     if (end < 0) return;
     yield bytes.toString('utf8', bytes.lastIndexOf('\n', at) + 1, end);

@@ -201,7 +201,7 @@ export async function* saved(
   const archives = [source, ...(source.otherArchives ?? []).map((other) => ({ ...source, ...other }))];
   const failedAt = new Map<RecoverySource, bigint>();
   let firstError: unknown;
-  for (let archive = source; ; ) {
+  for (let archive = source; ;) {
     try {
       return yield* entriesOn(reader, archive, range);
     } catch (error) {

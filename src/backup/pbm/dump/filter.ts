@@ -47,7 +47,7 @@ export async function* filtered(
   let offset = 0;
   for await (const document of documents) {
     const kept = keep(document);
-    for (let rest = document.length; rest > 0; ) {
+    for (let rest = document.length; rest > 0;) {
       const { data, stored } = blocks[0]!;
       const part = data.subarray(offset, offset + rest);
       if (kept) parts.push(part);

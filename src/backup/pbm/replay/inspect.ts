@@ -87,7 +87,7 @@ async function filesToReplay(
   let position = chain.at(-1)?.end_ts ?? meta.last_write_ts;
   let candidates: OplogFile[] = [];
   let ambiguous = false;
-  for (let next = 0; position.toBigInt() < endOf(target); ) {
+  for (let next = 0; position.toBigInt() < endOf(target);) {
     while (chunks[next]?.start_ts.lessThanOrEqual(position)) candidates.push(chunks[next++]!);
     candidates = candidates.filter(({ end_ts }) => position.lessThan(end_ts));
     const chunk = candidates.at(-1);

@@ -25,6 +25,7 @@ test.each([
   ["{.items[0].spec['members','tags']}", '3 ["a","b"]'],
   ['{.items[*].status.conditions[?(@.type=="Ready")].status}', 'True False'],
   ['{.items[?(@.spec.members > 1)].metadata.name}', 'orders'],
+  ["{.items[*].status.conditions[?(@.type=='Ready')].status}", 'True False'],
   ['{.missing.field}', ''],
   ['{range .items[*]}{.metadata.name}{"\\t"}{.spec.members}{"\\n"}{end}', 'orders\t3\ncart\t1\nnew\t\n'],
   ["{range .items[0:1]}{range .spec.tags}{@}{$.kind}{'}'}{end}{end}", 'aList}bList}'],
@@ -45,3 +46,7 @@ test.each([
 ])('%j is refused', (template) => {
   expect(() => compileJsonpath(template)).toThrow('invalid jsonpath template');
 });
+
+test.each(['a,b', '*', '$', '~', '0:1', '?(a)', "it's", 'é'])('the name %s is no operator', (name) =>
+  expect(compileJsonpath(`{.labels["${name}"]}`)({ labels: { a: 1, b: 2, [name]: 'found' } })).toBe('found'),
+);

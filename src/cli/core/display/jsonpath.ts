@@ -68,14 +68,16 @@ function parsePath(expression: string): Path {
     if (match === null) throw invalid(`cannot read ${text.slice(at)} in {${expression}}`);
     const [, descent, subscript, name] = match;
     if (descent !== undefined) segments.push('..');
-    if (subscript !== undefined) segments.push(subscriptOf(subscript.trim()));
-    if (name !== undefined) segments.push(name === '*' ? name : field(name.replace(/\\(.)/g, '$1')));
+    if (subscript !== undefined) segments.push(`[${subscriptOf(subscript.trim())}]`);
+    if (name !== undefined) segments.push(`[${name === '*' ? name : field(name.replace(/\\(.)/g, '$1'))}]`);
   }
   return { fromRoot: expression.startsWith('$'), segments };
 }
 
-/** The backtick makes the library take the name literally. */
-const field = (name: string): string => `\`${name}`;
+const quoted = (name: string): string => `'${name.replace(/['\\]/g, '\\$&')}'`;
+
+/** The library takes a name literally after a backtick, in a union, or if the name has a comma or an escape. */
+const field = (name: string): string => quoted(/[,'\\]/.test(name) ? name : `\`${name}`);
 
 function subscriptOf(text: string): string {
   if (/^\?\(.*\)$/s.test(text) || /^(\*|\d+(,\d+)*|-?\d*:-?\d*(:[1-9]\d*)?)$/.test(text)) return text;
@@ -83,7 +85,7 @@ function subscriptOf(text: string): string {
   const names = text.match(new RegExp(QUOTED, 'g'))?.map((name) => name.slice(1, -1).replaceAll('\\.', '.'));
   if (names?.[0] === undefined)
     throw invalid(`[${text}] is not an index, a slice, a filter or a quoted name`);
-  return names.length === 1 ? field(names[0]) : names.join(',');
+  return names.length === 1 ? field(names[0]) : names.map(quoted).join(',');
 }
 
 function select({ fromRoot, segments }: Path, current: unknown, root: unknown): readonly unknown[] {
@@ -92,7 +94,8 @@ function select({ fromRoot, segments }: Path, current: unknown, root: unknown): 
   if (json === null || typeof json !== 'object') return [];
   try {
     // A filter on a field that an item lacks does not match it.
-    return JSONPath({ path: ['$', ...segments], json, wrap: true, eval: 'safe', ignoreEvalErrors: true });
+    const path = `$${segments.join('')}`;
+    return JSONPath({ path, json, wrap: true, eval: 'safe', ignoreEvalErrors: true }) as unknown[];
   } catch (failure) {
     throw invalid((failure as Error).message);
   }

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { collectionOptions, selectedCollections } from './collectionOptions.ts';
 
@@ -9,12 +9,12 @@ function parse(words: readonly string[]): readonly string[] | undefined {
   return selectedCollections({ collection: valuesOf('--collection'), databases: valuesOf('--databases')[0] });
 }
 
-test('the options select exactly the namespaces that they were made from', () => {
+test('the options select exactly the namespaces that they were made from', async () => {
   const database = fc.constantFrom(...tenants(8), 'a,b', '*', 'café');
   const namespace = fc
     .tuple(database, fc.constantFrom('invoices', 'a.b', '*'))
     .map((parts) => parts.join('.'));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(namespace, { minLength: 1, maxLength: 30, size: 'max' }), (namespaces) => {
       expect(parse(collectionOptions(namespaces))?.toSorted()).toEqual(namespaces.toSorted());
     }),

@@ -115,7 +115,7 @@ export async function withUploadedWrites(
 ): Promise<ApiObject<'Backup'>> {
   const { namespace: ns, name } = first.metadata;
   let [previous, idle] = [first, 0];
-  for (let awaited: string | undefined; ; ) {
+  for (let awaited: string | undefined; ;) {
     const { backup, done, until } = await context.client.call(
       'POST namespaces/{ns}/backups/{name}/latest-writes',
       {

@@ -59,7 +59,7 @@ const withZeropsFlags = (command: CliCommand): CliCommand =>
       '--zerops-namespaces <list>',
       'namespaces in which the role operator may create and change databases on Zerops',
     )
-    .option('--zerops-node <file>', 'Node 24 executable for linux-x64 to deploy (default: the running one)');
+    .option('--zerops-node <file>', 'Node 26 executable for linux-x64 to deploy (default: the running one)');
 
 const listen = (command: CliCommand): CliCommand =>
   signInFlags(command)

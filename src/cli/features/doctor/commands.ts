@@ -47,9 +47,9 @@ const asJson = ({ level, code, message, fix }: Finding): object => ({
 function nodeVersion(): Finding {
   const [major = 0] = process.versions.node.split('.').map(Number);
   const message = `Node ${process.versions.node}`;
-  return major >= 24
+  return major >= 26
     ? passed('node', message)
-    : blocker('node', message, 'Node 24 is required; npm ci installs it');
+    : blocker('node', message, 'Node 26 is required; npm ci installs it');
 }
 
 async function executables(binDir: string | undefined, env: NodeJS.ProcessEnv): Promise<Finding> {

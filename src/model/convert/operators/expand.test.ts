@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { formatPath, type Loose, splitPath, valueAt } from '../../schema/paths.ts';
@@ -206,7 +206,7 @@ test.each([
   ['MongoDBCommunity', COMMUNITY],
   ['Percona replica set', PERCONA],
   ['Percona sharded cluster', SHARDED],
-])('B1.3 no leaf of a %s is silently dropped', { timeout: 120_000 }, (_, base) => {
+])('B1.3 no leaf of a %s is silently dropped', { timeout: 120_000 }, async (_, base) => {
   const paths = pathsIn(base['spec'], ['spec']);
   const change = fc.tuple(fc.constantFrom(...paths), fc.constantFrom('remove', 'alter'));
   const apply = (resource: Loose, [path, how]: readonly [Path, string]): Loose => {
@@ -217,7 +217,7 @@ test.each([
       ? edit(resource, [...path, 'unknown'], { leaf: 1 })
       : edit(resource, path, otherValue(value));
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 1, maxLength: 4 }), (changes) => {
       expect(droppedLeaves(changes.reduce(apply, base))).toEqual([]);
     }),

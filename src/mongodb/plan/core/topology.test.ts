@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, placed } from '../../../../test/support/plan/fixtures.ts';
 import { hostPort } from '../../../base/address.ts';
@@ -89,11 +89,11 @@ test('TEN-01 clusters of one name in two namespaces never share a service name',
   );
 });
 
-test('TEN-01 S4 two clusters never meet in one service name: names of members hold no two hyphens in a row', () => {
+test('TEN-01 S4 two clusters never meet in one service name: names of members hold no two hyphens in a row', async () => {
   const label = fc.stringMatching(/^[a-z][a-z0-9]{0,3}(-[a-z0-9]{1,3}){0,2}$/);
   const namespace = fc.stringMatching(/^[a-z0-9]{1,3}(-{1,2}[a-z0-9]{1,3}){0,2}$/);
   const cluster = fc.tuple(fc.oneof(fc.constant('default'), namespace), label);
-  fc.assert(
+  await fc.assert(
     fc.property(cluster, cluster, ([n1, c1], [n2, c2]) => {
       const [one, other] = [
         serviceHostname({ namespace: n1 }, `${c1}-0`),

@@ -1,5 +1,5 @@
 /** Boundary cases of the planners: exact times, and sets with one unusual member. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, host, observed, ref, requested, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
@@ -84,7 +84,7 @@ test('A6.3 a member that was caught up once is rechecked after a second, others 
   expect(until()).toBe(1_000);
 });
 
-test('C7.1 the order of maintenance windows does not matter', () => {
+test('C7.1 the order of maintenance windows does not matter', async () => {
   const window = fc.record({
     cron: fc.constantFrom('0 2 * * 6', '30 4 * * *', '0 22 * * 1', '15 3 1 * *'),
     timeZone: fc.constantFrom('UTC', 'Europe/Prague'),
@@ -94,7 +94,7 @@ test('C7.1 the order of maintenance windows does not matter', () => {
     .array(window, { minLength: 2, maxLength: 4 })
     .map((list) => list.map((w, i): DesiredWindow => ({ ...w, text: `${w.cron} ${i}` })));
   const when = fc.integer({ min: Date.parse('2026-01-01'), max: Date.parse('2027-01-01') });
-  fc.assert(
+  await fc.assert(
     fc.property(windows, when, (list, now) => {
       const [a, b] = [windowAt(list, now), windowAt([...list].reverse(), now)];
       const essence = (state: WindowState) => ({ ...state, text: '' });

@@ -63,7 +63,7 @@ export function blocksOf(parts: Iterable<readonly [Series, Peaks]>): readonly Me
   for (const [series, peaks] of parts)
     for (const { metrics, fine, coarse } of [BASIC, DETAILS])
       for (const tier of [fine, coarse])
-        for (let time = peaks.start; time < endOf(peaks); ) {
+        for (let time = peaks.start; time < endOf(peaks);) {
           const place = blockAt(series, tier, time);
           const block = blocks.get(place.id) ?? { ...place, ...emptyPeaks(place, metrics) };
           blocks.set(place.id, block);

@@ -56,7 +56,7 @@ async function watch(
   const grown = (leads: readonly Millis[]): readonly ReplicaSetFailover[] =>
     forced.filter((_, index) => leads[index]! > first[index]!);
   let last = first;
-  for (const end = clock.now() + period; mayWrite && grown(last).length === 0 && clock.now() < end; ) {
+  for (const end = clock.now() + period; mayWrite && grown(last).length === 0 && clock.now() < end;) {
     await pause(clock, POLL);
     last = await leadsOn(deps, scene, storage, forced);
   }

@@ -36,7 +36,7 @@ export async function findFork(
   const [until, oldest] = [await newCommitPoint(primary), await findPosition(primary)];
   if (until.term <= term) throw new Error('the primary has not committed a write since its election');
   const ends: OpTime[] = [];
-  for (let last = BigInt(term); oldest !== null && oldest.term <= last && ends.length < MAX_TERM_ENDS; ) {
+  for (let last = BigInt(term); oldest !== null && oldest.term <= last && ends.length < MAX_TERM_ENDS;) {
     const { before } = await findBoundary(primary, oldest, until, (entry) => entry.term > last);
     ends.push(opTimeOf(before));
     last = before.term - 1n;

@@ -29,7 +29,7 @@ export async function findBoundary(
   until: Position,
   isLater: (entry: Position) => boolean,
 ): Promise<Boundary> {
-  for (let [before, limit] = [from, until.ts]; ; ) {
+  for (let [before, limit] = [from, until.ts]; ;) {
     const after = await entryFrom(member, before.ts + 1n);
     if (isLater(after)) return { before, after };
     const middle = (after.ts + limit) / 2n;

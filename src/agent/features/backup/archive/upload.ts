@@ -116,7 +116,7 @@ async function copy(
   let draft = new SegmentDraft(timeline, start, open);
   let uploading = Promise.resolve(true);
   const batches = batchesOf(server, start, reading);
-  for (let next = await batches.next(); !next.done; ) {
+  for (let next = await batches.next(); !next.done;) {
     [next] = await Promise.all([batches.next(), draft.add(next.value, sharded)]);
     if (!next.done && draft.plainBytes < SEGMENT_BYTES) continue;
     if (!(await uploading)) return;

@@ -1,6 +1,6 @@
 /** After PBM has restored a sharded cluster: removes the documents and the metadata that no shard owns. */
 
-import type { Document, MongoClient } from 'mongodb';
+import type { Binary, Document, MongoClient } from 'mongodb';
 import { type ChunkRange, chunkRanges, rangeQuery, shardKeyIndex } from '../../../../collections/chunks.ts';
 import { rawDocuments } from '../../../../collections/cursor.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
@@ -71,11 +71,11 @@ async function resetSessions(
   config: MongoClient,
   shards: readonly string[],
 ): Promise<void> {
-  const collections = config.db('config').collection<{ _id: string; uuid?: Document }>('collections');
+  const collections = config.db('config').collection<{ _id: string; uuid?: Binary }>('collections');
   const entry = await collections.findOne({ _id: SESSIONS }, LOCAL);
   if (entry === null) return;
   const uuids = await Promise.all(shards.map((shard) => withPrimary(shard, sessionsUuid)));
-  const recorded = entry.uuid?.['toString']('hex') ?? '';
+  const recorded = entry.uuid?.toString('hex') ?? '';
   if (uuids.includes(recorded) && uuids.every((uuid) => (uuid ?? recorded) === recorded)) return;
   // The entry goes last, so that a repetition finds it, and the config servers do not create the collection meanwhile.
   for (const shard of shards)

@@ -26,7 +26,7 @@ async function lasts(bytes: Bytes, each: (run: Run, second: number) => void = ()
   for (let second = 0; second < 300; second += 10) {
     each(run, second);
     child.stdin.write(Buffer.alloc(bytes));
-    for (let echoed = 0; echoed < bytes; ) echoed += (await once(child.stdout, 'data'))[0].length;
+    for (let echoed = 0; echoed < bytes;) echoed += (await once(child.stdout, 'data'))[0].length;
     await vi.advanceTimersByTimeAsync(10 * SECOND);
   }
   ended.abort();

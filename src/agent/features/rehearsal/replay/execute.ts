@@ -110,7 +110,7 @@ async function complete(command: Document, execution: Execution): Promise<Outcom
   let matched: number | undefined;
   if ('cursor' in reply) {
     const collection = reply['cursor'].ns.slice(db.databaseName.length + 1);
-    for (let { cursor } = reply; ; ) {
+    for (let { cursor } = reply; ;) {
       for (const document of cursor.firstBatch ?? cursor.nextBatch) digest.add(document);
       const id = Long.fromValue(cursor.id);
       if (id.isZero()) break;

@@ -126,7 +126,7 @@ export async function* changesBetween(
 ): AsyncGenerator<readonly Change[]> {
   const batches = readBatches(...range);
   try {
-    for (let batch = await batches.next(); !batch.done; ) {
+    for (let batch = await batches.next(); !batch.done;) {
       const next = batches.next();
       next.catch(() => {});
       yield batch.value;

@@ -106,7 +106,7 @@ export class Exchange {
     await this.#load();
     const isSharded = this.#first.copying !== undefined && (await isRouter(this.#client));
     await this.#orStop(this.#entries, async () => {
-      for (let step = FIRST_STEP; step.kind !== 'finish'; )
+      for (let step = FIRST_STEP; step.kind !== 'finish';)
         step = await this.#attempt(
           nextStep(step, {
             copies: this.#entries,
@@ -401,7 +401,7 @@ export class Exchange {
   async #awaitTransactions(): Promise<void> {
     let open = await longTransactions(this.#client);
     if (open.length > 0) this.#transactionWaits++;
-    for (const end = performance.now() + TRANSACTION_LIMIT; open.length > 0 && performance.now() < end; ) {
+    for (const end = performance.now() + TRANSACTION_LIMIT; open.length > 0 && performance.now() < end;) {
       this.#first.waiting(`waiting for ${formatList(open)}`);
       await sleep(LOCK_PAUSE);
       await this.#keepUp();

@@ -22,7 +22,7 @@ const world = (count: number, change: Partial<World> = {}): World => ({
 /** Plays the steps, each of which succeeds unless `disturb` returns another result. */
 function play(facts: World, disturb: (step: SwapStep) => 'busy' | 'refused' | undefined = () => undefined) {
   const steps: string[] = [];
-  for (let step = FIRST_STEP; step.kind !== 'finish'; ) {
+  for (let step = FIRST_STEP; step.kind !== 'finish';) {
     step = nextStep(step, facts satisfies SwapFacts);
     steps.push(step.kind === 'rename' ? `rename ${step.copy}` : step.kind);
     if (step.kind === 'prepare') facts.hasChanges = false;

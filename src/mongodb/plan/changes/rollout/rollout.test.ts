@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
@@ -365,8 +365,8 @@ test('S3 a primary is not asked to hand over while nobody electable has caught u
 
 const MODES = ['disabled', 'allowTLS', 'preferTLS', 'requireTLS'] as const;
 
-test('A9.3 S12 from any adjacent mixture every wish is reached by single steps that keep all pairs adjacent', () => {
-  fc.assert(
+test('A9.3 S12 from any adjacent mixture every wish is reached by single steps that keep all pairs adjacent', async () => {
+  await fc.assert(
     fc.property(
       fc.nat(2),
       fc.array(fc.boolean(), { minLength: 1, maxLength: 7 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
@@ -83,9 +83,9 @@ test('S12 TLS-02 every member passes through every phase before anybody enters t
   ]);
 });
 
-test('S12 A2.7 whatever step is lost or never done, and whether servers take certificates online or not, every pair has a common accepted credential at every moment', () => {
+test('S12 A2.7 whatever step is lost or never done, and whether servers take certificates online or not, every pair has a common accepted credential at every moment', async () => {
   const numbers = fc.array(fc.nat(20), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, numbers, fc.boolean(), (lost, undone, offline) => {
       const set = new Replacement();
       set.lost = new Set(lost);

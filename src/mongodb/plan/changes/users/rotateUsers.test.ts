@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, host } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
@@ -143,8 +143,8 @@ test('A13.4 CRD-11 S12 a changed configuration meanwhile is rolled out under the
   expect(set.state.ended).toMatchObject([{ state: 'Succeeded' }]);
 });
 
-test('S12 A2.7 A13.4 whatever step is lost or never done, every agent holds a password that its database accepts at every moment', () => {
-  fc.assert(
+test('S12 A2.7 A13.4 whatever step is lost or never done, every agent holds a password that its database accepts at every moment', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.nat(14), { maxLength: 6 }),
       fc.array(fc.nat(14), { maxLength: 6 }),

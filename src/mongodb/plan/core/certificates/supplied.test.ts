@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, running } from '../../../../../test/support/plan/fixtures.ts';
 import type { AssignedCertificate, MemberState } from '../types.ts';
@@ -17,7 +17,7 @@ const holding = (member: MemberState, certificate: AssignedCertificate): MemberS
   activated: { ...member.activated!, certificate },
 });
 
-test('A9.4 TLS-02 members trust each other however often the CAs change, and end with only the last CA', () => {
+test('A9.4 TLS-02 members trust each other however often the CAs change, and end with only the last CA', async () => {
   const ca = fc.constantFrom('belay', 'first', 'second');
   const change = fc.tuple(
     fc.oneof(
@@ -26,7 +26,7 @@ test('A9.4 TLS-02 members trust each other however often the CAs change, and end
     ),
     fc.array(fc.nat(2)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change), ca, (changes, last) => {
       const members = running(desired()).members.map((member) => holding(member, from('belay')));
       const held = (): AssignedCertificate[] => members.map((member) => member.activated!.certificate!);

@@ -410,7 +410,7 @@ test('A6.4 A7.4 members that leave are no warning: the set is never called degra
   play.desired = desired({ generation: 2 });
   const [phases, warnings, waits] = [new Set<string>(), [] as string[], new Set<string>()];
   let before: MongoDBStatus | null = null;
-  for (let line = ''; line !== 'converged'; ) {
+  for (let line = ''; line !== 'converged';) {
     line = play.pass();
     const o = play.reading();
     const decided = plan(o, play.desired, play.state, play.now);

@@ -1,5 +1,5 @@
 /** Settings of members, and when a change of the set waits. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
@@ -24,8 +24,8 @@ const spec = fc
   .array(settings, { minLength: 3, maxLength: 3 })
   .map((others): Desired => ({ ...desired(), members: [...desired({}, 2).members, ...others] }));
 
-test('CFG-01 S5 L1 whatever settings a spec gives its members, and whatever they were, the set gets just these, one vote at a time', () => {
-  fc.assert(
+test('CFG-01 S5 L1 whatever settings a spec gives its members, and whatever they were, the set gets just these, one vote at a time', async () => {
+  await fc.assert(
     fc.property(spec, spec, (before, after) => {
       const set = new Play(before);
       set.desired = { ...after, generation: 2 };

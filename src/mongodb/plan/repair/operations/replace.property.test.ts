@@ -2,7 +2,7 @@
  * A13.3 under everything at once: sizes, victims, cancellation at any moment, changes of the spec, machines that go and
  * come. What must never happen is watched by a server that knows the truth, not by the planner's own predicates.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, host } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
@@ -225,8 +225,8 @@ const GIVEN_UP_AND_SUSPENDED: Case = {
   backAt: null,
 };
 
-test('A13.3 A13.6 A13.7 S1 S3 S4 S5 L1 whatever happens meanwhile, a replacement keeps the rules and ends with the right members', () => {
-  fc.assert(
+test('A13.3 A13.6 A13.7 S1 S3 S4 S5 L1 whatever happens meanwhile, a replacement keeps the rules and ends with the right members', async () => {
+  await fc.assert(
     fc.property(cases, (one) => {
       const { set, old, cancelled } = play(one);
       const { state } = set;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
@@ -102,8 +102,8 @@ test('SCL-02 S5 a configuration that is not committed yet is waited for and sent
   server.scale(5);
 });
 
-test('SCL-02 SCL-01 random sequences of sizes and primaries converge without force and one vote at a time', () => {
-  fc.assert(
+test('SCL-02 SCL-01 random sequences of sizes and primaries converge without force and one vote at a time', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.constantFrom(1, 3, 5, 7), fc.nat(6)), { minLength: 1, maxLength: 5 }),
       (moves) => {

@@ -37,7 +37,7 @@ class Directory {
 
   pass(duration: number): void {
     const { files, size, faults } = this;
-    for (const end = this.now + duration; this.now < end; ) {
+    for (const end = this.now + duration; this.now < end;) {
       const snapshots = [{ uid: 'a', status: this.status, readBack: this.progress }];
       const reading = nextReading(this.policy, snapshots, this.now);
       const { after, maxBytes, minShare } = reading.request;

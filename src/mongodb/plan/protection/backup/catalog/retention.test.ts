@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { failed, OUTAGE, PASSED, Proving } from '../../../../../../test/support/plan/proving.ts';
@@ -32,7 +32,7 @@ function applyRetention(db: Proving): void {
 const offers = (db: Proving, time: number): boolean =>
   db.ranges.some(({ from, to }) => timeOf(from) <= time && timeOf(to) === db.now);
 
-test('after a storage has lied, every snapshot and time of the window is offered again', () => {
+test('after a storage has lied, every snapshot and time of the window is offered again', async () => {
   const verdicts = [PASSED, OUTAGE, ...(['Damage', 'Oplog', 'Setup', 'Snapshot'] as const).map(failed)];
   const round = fc.record({
     hours: fc.integer({ min: 2, max: 20 }),
@@ -40,7 +40,7 @@ test('after a storage has lied, every snapshot and time of the window is offered
     lies: fc.array(fc.constantFrom(...LIES), { minLength: 1, maxLength: 3 }),
     proofs: fc.array(fc.constantFrom(...verdicts), { minLength: 1, maxLength: 3 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.boolean(), fc.array(round, { minLength: 2, maxLength: 8 }), (beginsOnDemand, rounds) => {
       const db = new Proving();
       const [first] = db.backups;
@@ -73,14 +73,14 @@ test('after a storage has lied, every snapshot and time of the window is offered
   );
 });
 
-test('no lie about the listing deletes a backup or oplog that the schedules would keep', () => {
+test('no lie about the listing deletes a backup or oplog that the schedules would keep', async () => {
   const schedules = ['daily', 'monthly'].map(
     (name) => ({ name, cron: '0 0 1 1 *', type: 'logical', keep: 2 }) as const,
   );
   const spec = fc.constantFrom(...['daily', 'monthly', '@base'].map((schedule) => ({ schedule })), {
     expireAfter: '1h',
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(spec, fc.constantFrom(...LIES)), { minLength: 1 }), (backups) => {
       const db = new BackupFixture({ pitr: true, schedules });
       for (const [index, [fields]] of backups.entries()) db.add(`backup-${index}`, 'Succeeded', fields);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { seen } from '../../../../../../test/support/plan/fixtures.ts';
@@ -81,7 +81,7 @@ class WindowFixture extends BackupFixture {
   }
 }
 
-test('retention never removes what a time in the window needs, nor the last good snapshot', () => {
+test('retention never removes what a time in the window needs, nor the last good snapshot', async () => {
   const event = fc.record({
     hours: fc.oneof(fc.integer({ min: 1, max: 30 }), fc.constant(24), fc.integer({ min: 1, max: 200 })),
     spec: fc.constantFrom(
@@ -92,7 +92,7 @@ test('retention never removes what a time in the window needs, nor the last good
     ),
     fault: fc.constantFrom('', '', '', 'gap', 'drill', 'missed'),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 7 }),
       fc.array(event, { minLength: 10, maxLength: 25 }),
