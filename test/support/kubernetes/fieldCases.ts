@@ -57,6 +57,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^backup\.schedules$/, [{ name: 'daily', cron: '0 2 * * *' }]],
   [/^backup\.compression$/, 'zstd'],
   [/^backup\.maxWriteStall$/, '5s'],
+  [/^backup\.maxUploadRate$/, '50Mi'],
   [/^backup\.(recoveryWindow|confirmRetention)$/, '14d'],
   [/^backup\.archiveInterval$/, '30s'],
   [/^backup\.copies$/, [{ storage: 'offsite' }]],
