@@ -23,7 +23,7 @@ const CONTAINER = 'mongodb-enterprise-database';
 let belay: Installation;
 let ca: TestCertificate;
 
-/** backup.test.ts, x509.test.ts, adopt.test.ts, migration.test.ts, archive.test.ts, patches.test.ts and parallel-shards.test.ts check these. */
+/** backup.test.ts, x509.test.ts, adopt.test.ts, migration.test.ts, archive.test.ts, patches.test.ts, parallel-shards.test.ts and sites.test.ts check these. */
 const checked = new Set([
   ...['backup', 'dataSource'],
   'security.authentication.internalCluster',
@@ -31,6 +31,7 @@ const checked = new Set([
   ...['deletionProtection', 'initialSync'],
   ...['maintenance.patches', 'timing'],
   'maintenance.maxParallelShards',
+  ...['sites', 'replicaSetSettings'],
 ]);
 /** A test of the rows whose paths it names. */
 function field(paths: string, check: () => Promise<unknown>): void {
