@@ -208,7 +208,8 @@ function structural(schema: Schema, native?: Schema): Schema {
   const { properties, additionalProperties: values } = schema;
   if (properties !== undefined) {
     const fields = mapValues(properties, (field, name) => structural(field, native?.properties?.[name]));
-    return { ...own, ...PRESERVE, properties: share(fields) };
+    // The API server drops empty properties. The stored CRD would then differ, and Helm could not apply it after kubectl.
+    return { ...own, ...PRESERVE, ...(Object.keys(fields).length > 0 && { properties: share(fields) }) };
   }
   const isTyped = typeof values === 'object' && values.type !== undefined;
   return { ...own, ...(isTyped ? { additionalProperties: structural(values) } : PRESERVE) };

@@ -3,8 +3,9 @@
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { onTestFinished, test } from 'vitest';
-import { Installation } from '../support/kubernetes/installation.ts';
+import { beforeAll, onTestFinished, test } from 'vitest';
+import { CHART, Installation } from '../support/kubernetes/installation.ts';
+import { kubectl } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { filesOf } from '../support/markdown.ts';
 import { PAGES, read } from '../support/pages.ts';
@@ -18,6 +19,9 @@ const RUN_ELSEWHERE = [
   'docs/tasks/kubernetes-recovery.md',
   'docs/tasks/kubernetes-control-plane.md',
 ];
+
+// An earlier release's upgrade leaves CRDs that kubectl owns. Helm installs over them only if they are stored unchanged.
+beforeAll(() => kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${CHART}/crds`]));
 
 test.each(PAGES.filter((page) => clusterCommands(page).length > 0 && !RUN_ELSEWHERE.includes(page)))(
   'B5.2 %s: every command does what the page shows',

@@ -477,5 +477,5 @@ spec:
                       remedies:
                         description: What to do, safest first.
                         type: array
-                        items: {type: object, x-kubernetes-preserve-unknown-fields: true, properties: {}}
+                        items: {type: object, x-kubernetes-preserve-unknown-fields: true}
               default: {observedGeneration: -1}
