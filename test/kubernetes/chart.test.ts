@@ -14,7 +14,14 @@ import { declareDestinations } from '../../src/server/features/notifications/dec
 import { listDestinations } from '../../src/server/features/notifications/destinations.ts';
 import { makeCli } from '../support/cli/rig.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
-import { CHART, Installation, mongodb, SHORT_GRACE, SMALL } from '../support/kubernetes/installation.ts';
+import {
+  applyCrds,
+  CHART,
+  Installation,
+  mongodb,
+  SHORT_GRACE,
+  SMALL,
+} from '../support/kubernetes/installation.ts';
 import { helm, kubectl, setting, until } from '../support/kubernetes/kubectl.ts';
 import { ROUTING_KEY } from '../support/pagerduty.ts';
 import { startPostgres } from '../support/store/postgres.ts';
@@ -228,7 +235,7 @@ test('rendered manifests are applied twice, keys are replaced, and the namespace
     ],
     values.map((part) => JSON.stringify(part)).join('\n---\n'),
   );
-  await kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${CHART}/crds`]);
+  await applyCrds();
   await kubectl(['apply', '-f', '-'], manifests);
   onTestFinished(async () => {
     await kubectl(['delete', '--ignore-not-found', '--wait=false', '-f', '-'], manifests);

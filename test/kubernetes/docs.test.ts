@@ -4,8 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { beforeAll, onTestFinished, test } from 'vitest';
-import { CHART, Installation } from '../support/kubernetes/installation.ts';
-import { kubectl } from '../support/kubernetes/kubectl.ts';
+import { applyCrds, Installation } from '../support/kubernetes/installation.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { filesOf } from '../support/markdown.ts';
 import { PAGES, read } from '../support/pages.ts';
@@ -21,7 +20,7 @@ const RUN_ELSEWHERE = [
 ];
 
 // An earlier release's upgrade leaves CRDs that kubectl owns. Helm installs over them only if they are stored unchanged.
-beforeAll(() => kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${CHART}/crds`]));
+beforeAll(() => applyCrds());
 
 test.each(PAGES.filter((page) => clusterCommands(page).length > 0 && !RUN_ELSEWHERE.includes(page)))(
   'B5.2 %s: every command does what the page shows',

@@ -8,15 +8,19 @@ import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { loadRelease } from '../support/kubernetes/image.ts';
-import { CHART, Installation, mongodb, primaryPod, SMALL } from '../support/kubernetes/installation.ts';
+import {
+  applyCrds,
+  CHART,
+  Installation,
+  mongodb,
+  primaryPod,
+  SMALL,
+} from '../support/kubernetes/installation.ts';
 import { helm, kubectl, setting, until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { FIRST_CHART, PREVIOUS_RELEASE, type Release } from '../support/release.ts';
 
 const LIMIT = { timeout: 1_500_000 };
-
-const applyCrds = (chart: string) =>
-  kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${chart}/crds`]);
 
 /** A release's chart in one namespace, which manages the databases of another. */
 async function install(release: Release) {
@@ -26,7 +30,7 @@ async function install(release: Release) {
   const shell = new Shell(belay.namespace);
   onTestFinished(async () => {
     shell.remove();
-    await applyCrds(CHART);
+    await applyCrds();
     await belay.remove();
     await team.remove();
   });

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { loadRelease } from '../support/kubernetes/image.ts';
-import { CHART, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
+import { applyCrds, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
 import { helm, kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { startVault } from '../support/kubernetes/vault.ts';
 import { PREVIOUS_RELEASE } from '../support/release.ts';
@@ -23,7 +23,7 @@ test.runIf(ownCluster())(
       await team.remove();
     });
     for (const { namespace } of [belay, team]) await kubectl(['create', 'namespace', namespace]);
-    await kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${CHART}/crds`]);
+    await applyCrds();
     const namespaces = [team.namespace];
     const [vault] = await Promise.all([
       startVault(belay.namespace).then((started) => {

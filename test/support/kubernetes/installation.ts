@@ -9,6 +9,10 @@ import { helm, kubectl, setting, until } from './kubectl.ts';
 
 export const CHART: string = path.resolve(import.meta.dirname, '../../../packaging/helm/belay');
 
+/** Applies a chart's CRDs as the manual's upgrade does. */
+export const applyCrds = (chart = CHART): Promise<string> =>
+  kubectl(['apply', '--server-side', '--force-conflicts', '-f', `${chart}/crds`]);
+
 /** Several installations must fit on a node with two cores. Members have the smallest memory limit, and no quiesce period. */
 export const SMALL = {
   server: { resources: { requests: { cpu: '20m' } } },
