@@ -138,23 +138,15 @@ export function packagePins(entry: CatalogBuild): readonly string[] {
   ];
 }
 
+/** The Debian packages that an agent needs: Node needs libatomic, and the downloads need the others. */
+export const AGENT_PACKAGES: readonly string[] = ['bzip2', 'ca-certificates', 'curl', 'libatomic1'];
+
 /** Prepares a machine for one build: pinned, identical for every member, plain data. */
 export function preparationCommands(entry: CatalogBuild): readonly PreparationCommand[] {
   const env = { DEBIAN_FRONTEND: 'noninteractive', ...TELEMETRY_ENV };
   const lines: readonly (readonly string[])[] = [
     ['apt-get', 'update'],
-    [
-      'apt-get',
-      'install',
-      '-y',
-      '--no-install-recommends',
-      'bzip2',
-      'ca-certificates',
-      'curl',
-      'gnupg',
-      'libatomic1',
-      'lsb-release',
-    ],
+    ['apt-get', 'install', '-y', '--no-install-recommends', ...AGENT_PACKAGES, 'gnupg', 'lsb-release'],
     ['curl', '-fsSL', '-o', RELEASE_PACKAGE_FILE, RELEASE_PACKAGE_URL],
     ['apt-get', 'install', '-y', RELEASE_PACKAGE_FILE],
     ['percona-release', 'enable', entry.repository, 'release', '--scheme', 'https'],

@@ -1,7 +1,12 @@
 /** The documents that describe a member to Zerops. */
 import { stringify } from 'yaml';
 import { type Bytes, GIB } from '../../base/units.ts';
-import { findBuild, type PreparationCommand, preparationCommands } from '../../model/mongodb/catalog.ts';
+import {
+  AGENT_PACKAGES,
+  findBuild,
+  type PreparationCommand,
+  preparationCommands,
+} from '../../model/mongodb/catalog.ts';
 import type { MemberSpec } from '../../protocol/goalConfig.ts';
 import type { RuntimeRef } from '../platform.ts';
 import { dataDirectory, runtimeName, volumeName } from './names.ts';
@@ -99,7 +104,7 @@ export function deployYaml(
   return toYaml({ zerops: [{ setup, deploy, run }] });
 }
 
-/** The agent installs builds that have no package pin. Its Node needs libatomic. */
+/** The agent installs builds that have no package pin. */
 function preparation(version: string): readonly PreparationCommand[] {
   const command = (line: string): PreparationCommand => ({
     argv: line.split(' '),
@@ -107,10 +112,9 @@ function preparation(version: string): readonly PreparationCommand[] {
   });
   const build = findBuild(version);
   if (build === undefined)
-    return [
-      'apt-get update',
-      'apt-get install -y --no-install-recommends bzip2 ca-certificates curl libatomic1',
-    ].map(command);
+    return ['apt-get update', `apt-get install -y --no-install-recommends ${AGENT_PACKAGES.join(' ')}`].map(
+      command,
+    );
   const mask = (unit: string): PreparationCommand =>
     command(`ln -sf /dev/null /etc/systemd/system/${unit}.service`);
   // The package's own mongod would take the member's port.
