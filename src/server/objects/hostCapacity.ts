@@ -1,4 +1,4 @@
-/** Compares the sizes that a database requests with the disks and memory of its hosts. */
+/** Compares what a database requests with the sites, disks and memory of its hosts. */
 
 import { formatBytes } from '../../base/units.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
@@ -12,6 +12,7 @@ import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { ApiDeps } from '../deps.ts';
 import { matchesSelector } from './hostSelector.ts';
 import { desiredOfNew } from './scene.ts';
+import { emptySiteWarnings } from './siteHosts.ts';
 
 /** The spec path and status name of each role. */
 const PLACES: Readonly<Partial<Record<MemberRole, readonly [string, string]>>> = {
@@ -22,14 +23,14 @@ const PLACES: Readonly<Partial<Record<MemberRole, readonly [string, string]>>> =
 
 type Deps = Pick<ApiDeps, 'agents' | 'informer'>;
 
-/** Warns about the hosts' disks and memory. These warnings are transient, and not stored. */
+/** Warns about the hosts' sites, disks and memory. These warnings are transient, and not stored. */
 export const capacityWarnings = (
   deps: Deps,
   spec: MongoDBSpec,
   current: StoredObject | null,
 ): readonly Warning[] =>
   spec.platform === 'hosts'
-    ? [diskWarnings, hostMemoryWarnings].flatMap((check) => check(deps, spec, current))
+    ? [emptySiteWarnings, diskWarnings, hostMemoryWarnings].flatMap((check) => check(deps, spec, current))
     : [];
 
 /** Warns if a size exceeds the disk of a member's host, or of every eligible host. */

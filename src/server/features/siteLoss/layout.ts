@@ -6,6 +6,7 @@ import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
 import { siteOf } from '../../../model/kinds/sites.ts';
 import { type SiteLayout, type SiteLoss, siteLosses } from '../../../model/mongodb/siteLoss.ts';
 import type { ApiDeps } from '../../deps.ts';
+import { siteOfHost } from '../../objects/siteHosts.ts';
 
 type Deps = Pick<ApiDeps, 'informer' | 'store' | 'site'>;
 type Database = StoredObject<'MongoDB'>;
@@ -18,9 +19,6 @@ export interface PlacedMember {
   readonly votes?: number | undefined;
   readonly priority?: number | undefined;
 }
-
-const siteOfHost = ({ metadata, spec }: StoredObject<'Host'>): string | undefined =>
-  siteOf({ labels: metadata.labels, failureDomains: spec.failureDomains });
 
 export function placeOf({ informer }: Deps, { site, hostName = '' }: PlacedMember): string | undefined {
   const host = informer.get({ kind: 'Host', namespace: 'default', name: hostName });
