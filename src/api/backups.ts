@@ -1,6 +1,5 @@
 /** The backups that a storage holds. */
 
-import { type Millis, SECOND } from '../base/units.ts';
 import { positionText } from '../model/schema/fields.ts';
 import { listOf, objectOf } from './objects.ts';
 import { routes, textParameter } from './route.ts';
@@ -32,9 +31,6 @@ export const BACKUPS = routes('BackupStorage', {
     responses: { 200: ['The new Backups', listOf('Backup')] },
   },
 });
-
-/** How long one request waits for an upload. It is less than the clients' time limit for a request. */
-export const UPLOAD_WAIT: Millis = 15 * SECOND;
 
 const upload = object({
   backup: objectOf('Backup').describe('Its range is unchanged if no member is archiving to its storage.'),

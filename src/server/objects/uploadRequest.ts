@@ -1,6 +1,6 @@
 /** Has a running database archive its latest writes, so that a restore of the latest data misses none. */
 
-import { UPLOAD_WAIT } from '../../api/backups.ts';
+import { UPLOAD_WAIT } from '../../api/uploadWait.ts';
 import { monotonicNow, pause } from '../../base/clock.ts';
 import { formatPosition, parsePosition, timestampOf } from '../../base/oplogPosition.ts';
 import { type Millis, SECOND } from '../../base/units.ts';

@@ -16,6 +16,7 @@ import { Card, Empty, Loaded, Notice } from '../ui/parts.tsx';
 import { DamageCheck } from './DamageCheck.tsx';
 import { NameInput } from './NameInput.tsx';
 import { RecoveryTimeline } from './RecoveryTimeline.tsx';
+import { ReviewButton } from './ReviewButton.tsx';
 import {
   atTime,
   cloneSpecOf,
@@ -285,7 +286,7 @@ function When({
         <Radio
           name="when"
           label="The latest data"
-          description="Every write that has been saved."
+          description="Every write that has been saved. Running members first upload their newest writes."
           checked={moment.kind === 'latest'}
           onChange={() => choose({ kind: 'latest' })}
         />
@@ -473,7 +474,7 @@ function placeText(form: Form, name: string): string {
 }
 
 /** Sums up the answers, and opens the plan. */
-function Finish({ database, form, source }: DatabaseProps & { form: Form; source?: Source }): ReactNode {
+function Finish({ database, form, source }: DatabaseProps & { form: Answers; source?: Source }): ReactNode {
   const { name, namespace } = database.metadata;
   const [job, setJob] = useState<Job>();
   const { what, where } = form;
@@ -511,9 +512,13 @@ function Finish({ database, form, source }: DatabaseProps & { form: Form; source
         </strong>
         <div className="muted small">Nothing changes until you apply the plan.</div>
       </div>
-      <Button disabled={!isComplete} onClick={() => source && review(source)}>
-        Review the plan…
-      </Button>
+      <ReviewButton
+        key={addressOf(form)}
+        database={database}
+        moment={form.moment}
+        source={isComplete ? source : undefined}
+        review={review}
+      />
       {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
     </div>
   );

@@ -1,12 +1,14 @@
 // @module-tag sharding
+// @module-tag console
 /** A restore of the latest data has the writes of a moment ago, although the next upload is ten minutes away. */
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { MongoClient } from 'mongodb';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { MIB, SECOND } from '../../../src/base/units.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { applyS3Storage } from '../../support/backups.ts';
+import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { type CountingProxy, startCountingProxy } from '../../support/oldStorage.ts';
@@ -76,6 +78,32 @@ test('while uploads hang, a document is refused, and the position in the refusal
   release();
   await restoreOrders('earlier', { oplogPosition: /position (\d+:\d+)/.exec(`${refusal}`)![1] });
   expect(await contents(shop)).toMatchObject({ 'shop.earlier': [1, 2] });
+});
+
+test('the console waits for a hanging upload, and a change of the form cancels its plan', async () => {
+  const [browser, errors] = [await launchBrowser(), [] as string[]];
+  onTestFinished(() => browser.close());
+  const page = await openDatabase(browser, stack.server, 'shop', errors);
+  const review = page.getByRole('button', { name: 'Review the plan…' });
+  await page.goto('/databases/default/shop/restore?what=collection#names=shop.orders');
+  const release = proxy.hold(isUpload);
+  await insert(shop, 'shop.orders', [4]);
+  await review.click();
+  await page.getByText('The latest writes are still being uploaded').waitFor({ timeout: stack.patience });
+  errors.push(...(await inspect(page, 'restore-uploading')));
+  await page.getByLabel('Restore as').fill('shop.console');
+  const uploaded = page.waitForResponse(
+    async (reply) => /latest-writes/.test(reply.url()) && (await reply.json()).done,
+  );
+  release();
+  await uploaded;
+  await insert(shop, 'shop.orders', [5]);
+  expect(await page.getByRole('dialog').count()).toBe(0);
+  await review.click();
+  await page.getByRole('button', { name: 'Apply plan' }).click();
+  await page.getByText(/^Complete$/).waitFor({ timeout: stack.patience });
+  expect(await contents(shop)).toMatchObject({ 'shop.console': [1, 2, 3, 4, 5] });
+  expect(errors).toEqual([]);
 });
 
 test('on a slow link, the command line waits for a long upload while the application keeps writing', async () => {

@@ -1,7 +1,7 @@
 /** Finds the backups and the point that a restore can use. */
 
-import { UPLOAD_WAIT } from '../../../api/backups.ts';
 import type { ApiObject } from '../../../api/objects.ts';
+import { UPLOAD_IDLE_LIMIT, waitForUpload } from '../../../api/uploadWait.ts';
 import { BelayError, ignoring } from '../../../base/error.ts';
 import { type Result, valueOr } from '../../../base/result.ts';
 import { formatDuration, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
@@ -105,36 +105,22 @@ export async function withLastWrites(
   }
 }
 
-/** Longer than a storage's request may stay without a byte, so that an upload is tried again. */
-const UPLOAD_IDLE_LIMIT: Millis = 2 * MINUTE;
-
-/** Has the running source upload its writes, and waits for as long as the backup's range grows. */
+/** The backup after its running source has uploaded the latest writes. */
 export async function withUploadedWrites(
   context: Context,
-  first: ApiObject<'Backup'>,
+  { metadata: { namespace: ns, name } }: ApiObject<'Backup'>,
 ): Promise<ApiObject<'Backup'>> {
-  const { namespace: ns, name } = first.metadata;
-  let [previous, idle] = [first, 0];
-  for (let awaited: string | undefined; ;) {
-    const { backup, done, until } = await context.client.call(
-      'POST namespaces/{ns}/backups/{name}/latest-writes',
-      {
-        params: { ns, name },
-        query: { until: awaited },
-      },
-    );
-    if (done) return backup;
-    const { cause, fix } = pendingUploadOf(candidateOf(backup));
-    idle = backup.status?.latest?.position === previous.status?.latest?.position ? idle + UPLOAD_WAIT : 0;
-    if (idle >= UPLOAD_IDLE_LIMIT)
-      throw new BelayError(
-        'Refused',
-        `${cause}, and the upload has made no progress for ${formatDuration(idle)}`,
-        { retry: 'later', fix },
-      );
+  const { backup, done } = await waitForUpload(context.client.call, { ns, name }, (pending) => {
+    const { cause, fix } = pendingUploadOf(candidateOf(pending));
     inform(context, `waiting: ${cause}; ${fix}`);
-    [previous, awaited] = [backup, until];
-  }
+  });
+  if (done) return backup;
+  const { cause, fix } = pendingUploadOf(candidateOf(backup));
+  throw new BelayError(
+    'Refused',
+    `${cause}, and the upload has made no progress for ${formatDuration(UPLOAD_IDLE_LIMIT)}`,
+    { retry: 'later', fix },
+  );
 }
 
 /** Advice for a refused time after the newest backup. Choosing an earlier time instead would lose writes needlessly. */
