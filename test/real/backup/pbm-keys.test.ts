@@ -79,7 +79,11 @@ test('with new keys, PBM saves the oplog, and a backup of the other storage is r
 
 test('no key is in the database, its oplog or a bucket', async () => {
   const keys = [main, main.spareKeys, other].map(({ secretAccessKey }) => secretAccessKey);
-  expect(await collectionsWith(db, [main.endpointUrl])).toContain('pbmConfig');
+  // PBM returns to the main storage only after the restore has succeeded.
+  await stack.until(
+    async () => (await collectionsWith(db, [main.endpointUrl])).includes('pbmConfig'),
+    "the main storage in PBM's config",
+  );
   expect(await collectionsWith(db, keys)).toEqual([]);
   expect([await filesWith(main, keys), await filesWith(other, keys)]).toEqual([[], []]);
   expect(JSON.stringify(await db.status())).not.toContain('StorageKeysExposed');
