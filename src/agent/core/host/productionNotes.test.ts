@@ -16,6 +16,24 @@ test('each deviation is reported once, and correct or unreadable settings are no
   ]);
 });
 
+test.each([
+  ['the service', { '/proc/self/cgroup': '0::/system.slice/belay-agent.service\n' }, true],
+  ['a container', { '/.dockerenv': '' }, false],
+  ['a command', {}, false],
+])('an agent that %s has started advises only a command that works there', (_, files, tunesKernel) => {
+  const startup = [
+    { id: 22_178, message: 'huge pages' },
+    { id: 22_138, message: 'root user' },
+  ];
+  const [hugePages, root] = productionWarnings(
+    '/nonexistent',
+    startup,
+    (path) => new Map(Object.entries(files)).get(path) ?? null,
+  );
+  expect(hugePages?.fix.includes('--tune-kernel')).toBe(tunesKernel);
+  expect(root?.fix).toMatch(/^run the agent as an ordinary user/);
+});
+
 test('the facts name the network mounts, the missing settings, and how the agent was started', () => {
   const factsOf = (files: Record<string, string>) => productionFacts((path) => files[path] ?? null);
   const mounts = [

@@ -110,6 +110,17 @@ function filesystem(directory: string): readonly Deviation[] {
   ];
 }
 
+/** mongod's startup warning that it runs as root. */
+const RUNS_AS_ROOT = 22_138;
+
+/** `--tune-kernel` is refused on a host without the agent's service. */
+function startupFix(logId: number, read: Read): string {
+  if (logId === RUNS_AS_ROOT) return 'run the agent as an ordinary user who owns its data directory';
+  return startedBy(read) === 'service'
+    ? 'change the setting, for the kernel with sudo belay setup agent --tune-kernel'
+    : 'change the setting on this machine';
+}
+
 /** The host's deviations, and the members' startup warnings about anything else. */
 export function productionWarnings(
   volumes: string,
@@ -120,10 +131,10 @@ export function productionWarnings(
   const others = startup.filter(({ id }) => !deviations.some(({ logId }) => logId === id));
   return [
     ...deviations.map(({ code, message, fix }) => ({ code, message, fix })),
-    ...[...new Set(others.map(({ message }) => message))].map((message) => ({
+    ...[...new Map(others.map(({ message, id }) => [message, id]))].map(([message, id]) => ({
       code: 'StartupWarning',
       message,
-      fix: 'change the setting, for the kernel with sudo belay setup agent --tune-kernel; a member checks it again when it restarts',
+      fix: `${startupFix(id, read)}; a member checks it again when it restarts`,
     })),
   ];
 }
