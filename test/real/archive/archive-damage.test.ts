@@ -41,26 +41,28 @@ test('a collection restore finds an altered first segment, and the range returns
   const backup = await nextBackup(db);
   const pointInTime = await archivedTime(db, backup);
   const later = await archivedTime(db, backup);
-  const repairs = (await segmentsIn({ type: 'filesystem', path }, db.name))
-    .filter(({ start }) => timeOf(start.ts) < Date.parse(pointInTime))
-    .map(({ key }) => alter(`${path}/${key}`));
-  expect(await copyOrders('altered', { backup, pointInTime })).toMatchObject({
-    cause: { code: 'OplogDamaged' },
-  });
-  const { problem, restorableUntil } = await backups.until(
-    backup,
-    (s) => s.rangeEndReason === RANGE_ENDS.SegmentLost,
-  );
-  expect([problem, restorableUntil]).toEqual([undefined, undefined]);
-  expect(globSync(`${path}/oplog/*/*/*.damaged-*`)).not.toEqual([]);
-  await nextBackup(db, Date.parse(pointInTime));
-  await stack.until(() => alertsOf(receiver, 'RestorableRangeEnded').length > 0, 'the alert');
+  await whileArchiverRests(db, async () => {
+    const repairs = (await segmentsIn({ type: 'filesystem', path }, db.name))
+      .filter(({ start }) => timeOf(start.ts) < Date.parse(pointInTime))
+      .map(({ key }) => alter(`${path}/${key}`));
+    expect(await copyOrders('altered', { backup, pointInTime })).toMatchObject({
+      cause: { code: 'OplogDamaged' },
+    });
+    const { problem, restorableUntil } = await backups.until(
+      backup,
+      (s) => s.rangeEndReason === RANGE_ENDS.SegmentLost,
+    );
+    expect([problem, restorableUntil]).toEqual([undefined, undefined]);
+    expect(globSync(`${path}/oplog/*/*/*.damaged-*`)).not.toEqual([]);
+    await nextBackup(db, Date.parse(pointInTime));
+    await stack.until(() => alertsOf(receiver, 'RestorableRangeEnded').length > 0, 'the alert');
 
-  for (const repair of repairs) repair();
-  const collection = ['--collection', 'shop.orders', '--as', 'shop.repaired'];
-  const source = ['--backup', backup, '--time', later, '--skip-checks'];
-  await stack.run('restore', 'create', 'shop', ...collection, ...source, '--yes');
-  await backups.until(backup, ({ rangeEndReason }) => rangeEndReason === undefined);
+    for (const repair of repairs) repair();
+    const collection = ['--collection', 'shop.orders', '--as', 'shop.repaired'];
+    const source = ['--backup', backup, '--time', later, '--skip-checks'];
+    await stack.run('restore', 'create', 'shop', ...collection, ...source, '--yes');
+    await backups.until(backup, ({ rangeEndReason }) => rangeEndReason === undefined);
+  });
 });
 
 test('a restore that finds a segment missing ends the range, until the member has uploaded it again', async () => {
