@@ -90,7 +90,8 @@ export function pbmTasks(input: PlannerInput, queued: readonly QueuedBackup[]): 
       const task = deletionTask(input, backup);
       return task && afterProfile(backup, task);
     });
-  const cleanup = [...deletions, oplogPruning(input)];
+  // A member may still report the inventory of a PBM that has stopped, and a job for that PBM would hold up the backups.
+  const cleanup = usesPbm(input) ? [...deletions, oplogPruning(input)] : [];
   // Deletions go first, so that a busy schedule cannot fill the storage, unless they keep failing.
   return input.state.retries.some(({ action }) => action === FAILED_JOB)
     ? [...backups, ...cleanup]

@@ -7,6 +7,21 @@ import { goalSteps } from '../goals.ts';
 const STOPPED = { agent: 'stopped', inventory: null } as const;
 const runsPbm = (f: BackupFixture): readonly boolean[] => goalSteps(f.scene()).map(({ pbm }) => pbm === true);
 
+/** PBM's record of the first backup. */
+const listingOf = (f: BackupFixture) =>
+  ({
+    name: f.backups[0]?.status.pbmName ?? '',
+    type: 'logical',
+    state: 'succeeded',
+    sizeBytes: 7,
+    startedAt: f.now,
+    finishedAt: f.now,
+    restoreTo: f.now,
+    mongodbVersion: '8.0.4',
+    fcv: '8.0',
+    replicaSets: [],
+  }) as const;
+
 function stopAgents(f: BackupFixture): void {
   f.perform(goalSteps(f.scene()));
   f.pbm = Object.fromEntries(f.state.members.map(({ name }) => [name, STOPPED]));
@@ -35,6 +50,18 @@ test.each([
   expect(f.steps()).toEqual([]);
 });
 
+test('a stopped PBM gets no deletion, although a member still reports its inventory', () => {
+  const f = new BackupFixture();
+  f.add('old', 'Succeeded');
+  f.inventory = { ...f.inventory, backups: [listingOf(f)] };
+  f.backups = f.backups.map((backup) => ({ ...backup, deleting: true }));
+  expect(f.steps()).toMatchObject([{ task: { kind: 'deleteBackup' } }]);
+  f.desired = { ...f.desired, backup: { ...f.desired.backup!, schedules: [] } };
+  stopAgents(f);
+  f.pbm = Object.fromEntries(f.state.members.map(({ name }) => [name, { agent: 'stopped' }]));
+  expect(f.steps()).toMatchObject([{ kind: 'removeStorageKeys' }]);
+});
+
 test('PBM stays until the oplog that it has saved has expired', () => {
   const f = new BackupFixture();
   f.add('base', 'Succeeded');
@@ -51,20 +78,8 @@ test('PBM stays until the oplog that it has saved has expired', () => {
 test('a backup that was given up on succeeds when PBM lists it as finished', () => {
   const f = new BackupFixture();
   f.add('late', 'Failed');
-  const listed = {
-    name: f.backups[0]?.status.pbmName ?? '',
-    type: 'logical',
-    state: 'succeeded',
-    sizeBytes: 7,
-    startedAt: f.now,
-    finishedAt: f.now,
-    restoreTo: f.now,
-    mongodbVersion: '8.0.4',
-    fcv: '8.0',
-    replicaSets: [],
-  } as const;
   const operations = [{ type: 'backup', replicaSet: 'orders', stale: false }];
-  f.inventory = { ...f.inventory, backups: [listed], operations };
+  f.inventory = { ...f.inventory, backups: [listingOf(f)], operations };
   expect(backupsOf(f.scene())[0]?.status.state).toBe('Failed');
   f.inventory = { ...f.inventory, operations: [] };
   f.scene();
