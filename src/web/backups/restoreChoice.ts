@@ -89,7 +89,7 @@ export function sourceOf(
     if (problem !== null) return err(problem);
     const [target, at] = [latestTargetOf(found.value), reachOf(found.value)];
     const position = target.oplogPosition ?? startOf(target.pointInTime ? at : at + SECOND);
-    const text = `with its latest writes, which are saved until ${utc(at)} UTC so far`;
+    const text = `with its latest writes (saved until ${utc(at)} UTC)`;
     return ok({ backup: found.value as Point, target, at, position, text });
   }
   if (moment.kind === 'backup') {

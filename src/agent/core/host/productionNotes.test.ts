@@ -16,7 +16,7 @@ test('each deviation is reported once, and correct or unreadable settings are no
   ]);
 });
 
-test.each([
+test.each<[string, Record<string, string>, boolean]>([
   ['the service', { '/proc/self/cgroup': '0::/system.slice/belay-agent.service\n' }, true],
   ['a container', { '/.dockerenv': '' }, false],
   ['a command', {}, false],
@@ -25,11 +25,7 @@ test.each([
     { id: 22_178, message: 'huge pages' },
     { id: 22_138, message: 'root user' },
   ];
-  const [hugePages, root] = productionWarnings(
-    '/nonexistent',
-    startup,
-    (path) => new Map(Object.entries(files)).get(path) ?? null,
-  );
+  const [hugePages, root] = productionWarnings('/nonexistent', startup, (path) => files[path] ?? null);
   expect(hugePages?.fix.includes('--tune-kernel')).toBe(tunesKernel);
   expect(root?.fix).toMatch(/^run the agent as an ordinary user/);
 });
