@@ -14,12 +14,7 @@ import { released } from './support/releaseFixtures.ts';
 import { ROOT } from './support/stack.ts';
 
 /** The breaks of this release. Each needs its upgrade step in the changelog. */
-const INTENDED: readonly RegExp[] = [
-  / --maintenance-legacy-names$/,
-  /^lost: belay_(engine_(passes|pass_\w+|effects|refusals|waits|steps|step_millis)|store_writes|lease_renewals) gauge$/,
-  /^lost: CollationsUnchecked$/,
-  /^lost: .*\.type defaults to logical$/,
-];
+const INTENDED: readonly RegExp[] = [];
 
 let current: Interfaces;
 beforeAll(async () => {

@@ -292,7 +292,9 @@ test('a host that misses two pings is not connected; one that answers stays', as
   });
   cleanups.push(() => ws.terminate());
   await once(ws, 'open');
-  ws.send(JSON.stringify({ t: 'hello', v: 1, session: 'x', host: hostFacts('silent'), members: [] }));
+  ws.send(
+    JSON.stringify({ t: 'hello', v: PROTOCOL_VERSION, session: 'x', host: hostFacts('silent'), members: [] }),
+  );
   await agent('lively', [control.url]);
   await connected(control, 'silent');
   await connected(control, 'lively');
@@ -320,7 +322,9 @@ test('without a certificate of the installation nobody gets in, and a host speak
   const own = await ca.issue('host-b');
   const liar = new WebSocket(address, { ca: ca.caPem, key: own.keyPem, cert: own.certificatePem });
   await once(liar, 'open');
-  liar.send(JSON.stringify({ t: 'hello', v: 1, session: 'x', host: hostFacts('host-a'), members: [] }));
+  liar.send(
+    JSON.stringify({ t: 'hello', v: PROTOCOL_VERSION, session: 'x', host: hostFacts('host-a'), members: [] }),
+  );
   const [code] = await once(liar, 'close');
   expect(code).toBe(4000);
   expect(control.agents.hosts()).toEqual([]);
@@ -329,7 +333,7 @@ test('without a certificate of the installation nobody gets in, and a host speak
 test('messages that are none, of another protocol version or with wrong facts close the connection and leave no trace', async () => {
   const control = await plane();
   const own = await ca.issue('host-a');
-  const hello = { t: 'hello', v: 1, session: 'x', host: hostFacts('host-a'), members: [] };
+  const hello = { t: 'hello', v: PROTOCOL_VERSION, session: 'x', host: hostFacts('host-a'), members: [] };
   const wrong = [
     'not json',
     JSON.stringify({ t: 'report', members: [] }),
@@ -359,7 +363,7 @@ test('an agent older than the previous release is refused, and named until it is
     const ws = new WebSocket(`${control.url.replace('https', 'wss')}/agent/v1`, { ca: ca.caPem, key, cert });
     await once(ws, 'open');
     const host = { name: 'host-a', agentVersion: '0.6.0' };
-    ws.send(JSON.stringify({ t: 'hello', v: 1, session: 'x', host, members: [] }));
+    ws.send(JSON.stringify({ t: 'hello', v: PROTOCOL_VERSION, session: 'x', host, members: [] }));
     const [code, reason] = await once(ws, 'close');
     expect([code, String(reason)]).toEqual([CLOSE.refused, expect.stringContaining('older than')]);
     expect([control.agents.hosts(), control.agents.refusedVersion('host-a')]).toEqual([[], '0.6.0']);

@@ -32,27 +32,14 @@ test("a newer agent's fields, and its values of unchecked fields, are passed on 
   );
 });
 
-test('an agent of 0.7.0 sends its backup facts as pbm, and shows the simulator by its features', () => {
-  const facts = new BackupFixture().scene().all[0]!.facts!;
-  const { backup, ...others } = facts;
-  expect(backup).toBeDefined();
-  expect(readMemberFacts({ ...others, pbm: backup })).toEqual(facts);
-  const lists = [['monitor'], ['monitor', 'backups'], []];
-  expect(lists.map((features) => readMemberFacts({ ...others, features }).simulated)).toEqual([
-    true,
-    undefined,
-    undefined,
-  ]);
-});
-
-test("the texts in a released agent's reports and replies get their codes", () => {
+test('the texts that an earlier release stored get their codes in reports and replies', () => {
   const range = { start: 1, end: 2, endReason: 'a segment of the oplog archive is missing or damaged' };
   const message = 'b/rs/shop.orders.s2 is missing or damaged';
   const failed = { state: 'failed', message };
   const { backup, ...facts } = new BackupFixture().scene().all[0]!.facts!;
   const report = {
     ...facts,
-    pbm: {
+    backup: {
       ...backup,
       archive: { location: '/backups', state: 'active', ranges: [range] },
       requests: [{ ...failed, id: 'r', startedAt: 0 }],

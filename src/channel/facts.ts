@@ -1,24 +1,12 @@
 /** Validates the facts that an agent reports. */
 
 import { z } from 'zod';
-import {
-  type HostFacts,
-  hostFacts,
-  type MemberFacts,
-  memberFacts,
-  operationFacts,
-  serviceFacts,
-} from '../protocol/facts.ts';
+import { hostFacts, type MemberFacts, memberFacts, operationFacts, serviceFacts } from '../protocol/facts.ts';
 import { commandOutcome } from '../protocol/goalConfig.ts';
 import { list, object, opaque, text } from '../protocol/schema.ts';
 import { type StorageResult, storageResult } from '../protocol/storageCommands.ts';
 import { classifyExit, markUnanswered } from './mongodErrors.ts';
-import {
-  completeMemberFacts,
-  completeStorageResult,
-  memberFromWire,
-  withSimulated,
-} from './released/reports.ts';
+import { completeMemberFacts, completeStorageResult } from './released/reports.ts';
 import { decode } from './wire.ts';
 
 /** Returns the value itself, so transforms have no effect: the copy that zod makes has another field order. */
@@ -38,12 +26,11 @@ export type MemberItem = z.output<typeof memberItem>;
 
 const readItem = reader(memberItem, 'member');
 const readFacts = reader(memberFacts, 'member');
-const readHost = reader(hostFacts, 'host');
 
-export const readHostFacts = (value: unknown): HostFacts => withSimulated(readHost(value));
+export const readHostFacts = reader(hostFacts, 'host');
 
 export function readMemberFacts(value: unknown): MemberFacts {
-  const facts = completeMemberFacts(readFacts(memberFromWire(value)));
+  const facts = completeMemberFacts(readFacts(value));
   return { ...facts, process: classifyExit(facts.process), database: markUnanswered(facts.database) };
 }
 

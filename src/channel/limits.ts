@@ -2,12 +2,12 @@
 import { type Bytes, HOUR, KIB, MIB, type Millis, SECOND } from '../base/units.ts';
 
 /**
- * Changes when a message changes its meaning; new optional fields do not change it. Since version 2, a report lists no feature that
- * every agent has. A control plane of 0.7.0 refuses that version, and so cannot mistake a new agent for a very old one.
+ * Changes when a message changes its meaning, and when reports stop listing the features that every agent has. The previous release's
+ * control plane then refuses a new agent, instead of mistaking it for an old one. New optional fields do not change it.
  */
-export const PROTOCOL_VERSION = 2;
+export const PROTOCOL_VERSION = 3;
 /** The version that agents of the previous release speak. */
-export const PREVIOUS_PROTOCOL_VERSION = 1;
+export const PREVIOUS_PROTOCOL_VERSION = 2;
 /** Fits the hello of a host with 2,000 members. */
 export const MAX_MESSAGE: Bytes = 16 * MIB;
 /** Reports are delayed and coalesced above this many unsent bytes. */

@@ -388,7 +388,7 @@ export const memberFacts = object({
   /** The agent's last job of a compaction. */
   compaction: compactionReport.exactOptional(),
   exposure: exposureFacts.exactOptional(),
-  /** Where the process listens. Absent in pods, on Zerops, and without the feature `hostAddress`. */
+  /** Where the process listens. Absent in pods and on Zerops. */
   listening: listeningFacts.exactOptional(),
   /** The server's work that does not advance. Absent if there is none. */
   stuckWork: stuckWorkFacts.exactOptional(),
@@ -463,7 +463,7 @@ export const hostFacts = object({
   /** See `ObservedHost.publicAddresses`. Absent if the agent opens no public routes. */
   publicAddresses: list(text).exactOptional(),
   agentVersion: text,
-  /** The addresses of control planes that the agent tries. Absent in the reports of 0.7.0. */
+  /** The addresses of control planes that the agent tries. Absent until it has joined. */
   controlPlanes: list(text).exactOptional(),
   /** The agent's features; read them with `lacks`. A newer agent may list unknown names. */
   features: list(text),

@@ -61,7 +61,7 @@ const inputFields = {
   port: number,
   /**
    * Addresses to listen on besides loopback. `*` leaves them to the agent's `--bind-ip`. Without that flag it stands for all addresses,
-   * or only for the member's address if that follows it. An agent without the feature `hostAddress` ignores what follows.
+   * or only for the member's address if that follows it.
    */
   bindIp: list(text),
   tlsMode: z.enum(TLS_MODES),

@@ -6,7 +6,7 @@ import { list, number, type ObjectOf, object, record, text } from './schema.ts';
 export const keyFiles = record(text);
 export type KeyFiles = z.output<typeof keyFiles>;
 
-/** The control plane's copies, by the name of their directory. An agent of 0.7.0 ignores them. */
+/** The control plane's copies, by the name of their directory. */
 export const keyCopies = record(keyFiles);
 export type KeyCopies = z.output<typeof keyCopies>;
 

@@ -216,8 +216,8 @@ export const snapshotJobs = {
     interrupts: flag,
     /** The lock for a clone may stall writes, and must end within this time. */
     stallLimit: number.exactOptional(),
-    /** Checkpoints may be paused. With `isFirst`, which only agents of 0.7.0 read, the storage has no snapshot of this member yet. */
-    online: object({ isFirst: flag }).exactOptional(),
+    /** Checkpoints may be paused. Nothing reads `isFirst`, but agents of 0.8.0 require it. */
+    online: object({ isFirst: flag.exactOptional() }).exactOptional(),
     /** The highest upload rate, in bytes a second. */
     maxUploadRate: number.positive().exactOptional(),
     /** Belay has added the member only for backups, so the recorded settings leave it out. */

@@ -157,9 +157,8 @@ const succeeded = {
   record: text.exactOptional(),
   /** For reading a `fork`. Absent if the directory has none. */
   fork: forkRecord.exactOptional(),
-  /** For `check`. An agent of 0.7.0 tries only restic, with small files. */
+  /** For `check`. */
   trial: storageTrial.exactOptional(),
-  restic: clientTrial.exactOptional(),
   /** For the deletion of a snapshot: why it has freed less space than it should. */
   shortfall: text.exactOptional(),
   protection: bucketProtectionSchema.exactOptional(),

@@ -374,7 +374,7 @@ export class Agent {
     const { facts: process, configVersion, configError } = supervisor;
     const silent: DatabaseFacts = { kind: 'unreachable', message: 'its port does not answer yet' };
     return {
-      features: this.#disk ? ['diskWatch'] : [],
+      features: [],
       ...(this.#disk &&
         this.#machine.disk.goalConfigs.get(serviceId)?.product === 'mongod' && { disk: this.#disk.facts }),
       serviceId,

@@ -19,11 +19,12 @@ const COMMITS = {
   '0.5.0': '71d2590eca441af4f20dbba5d0a58fd7ad9169bd',
   '0.6.0': '648954b38983828dbe401f308426e3d797229ca3',
   '0.7.0': '8be3dc302647c57db719d67e5e2fb9b004729ab7',
+  '0.8.0': 'ef6d1170f1114008f1eec68e38dba069995fd54b',
 };
 export type Release = keyof typeof COMMITS;
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 /** The release whose agents and documented interfaces this one works with. */
-export const PREVIOUS_RELEASE: Release = '0.7.0';
+export const PREVIOUS_RELEASE: Release = '0.8.0';
 /** The first release with a Helm chart, whose CRDs and pod volumes are the oldest. */
 export const FIRST_CHART: Release = '0.2.0';
 

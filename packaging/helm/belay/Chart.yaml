@@ -1,5 +1,5 @@
 apiVersion: v2
 name: belay
 description: The Belay control plane and its Kubernetes operator for MongoDB
-version: 0.8.0
+version: 0.9.0
 kubeVersion: ">=1.30.0-0"

@@ -1,4 +1,4 @@
-# Required: the image built from Belay's Dockerfile, such as registry.example.com/belay:0.8.0.
+# Required: the image built from Belay's Dockerfile, such as registry.example.com/belay:0.9.0.
 image: ""
 imagePullPolicy: IfNotPresent
 # Names of Secrets. They must exist in the release's namespace and in each watched one.

@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { FEATURES } from '../../protocol/features.ts';
 import { systemClock } from '../../system/clock.ts';
 import { awaitUpload } from './uploadRequest.ts';
 
@@ -29,11 +28,9 @@ function restore({
   connected = true,
   archive = {} as object,
   writablePrimary = true,
-  features = FEATURES,
 }) {
   const members = ['a', 'b'].map((set) => ({ hostName: set, serviceId: set, replicaSet: set }));
   const facts = (host: string) => ({
-    features,
     database: { kind: 'reachable', writablePrimary },
     backup: { archive: { location: '/backups', state: 'active', ...(host === 'a' && archive) } },
   });
@@ -77,7 +74,6 @@ test.each([
   ['the hosts are disconnected', { connected: false }],
   ['the uploads of one replica set fail', { archive: { state: 'standby', error: 'refused' } }],
   ['one replica set has no uploader', { archive: { state: 'standby' }, writablePrimary: false }],
-  ['the agents are of the previous release', { features: [] }],
   ['the range has ended', { first: backupAt('20:1', { rangeEndReason: 'it was restored' }) }],
   ['another database has the name', { uid: 'other' }],
 ])('the archived writes are restored if %s', async (_, conditions) => {

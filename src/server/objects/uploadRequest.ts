@@ -9,7 +9,6 @@ import { type BackupObject, databaseKeyOf } from '../../mongodb/effects/protecti
 import { endPointOf, startPointOf } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import { archivesIn } from '../../protocol/archive.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
-import { lacks } from '../../protocol/features.ts';
 import { bounded } from '../../system/clock.ts';
 import { AgentMonitor } from '../core/agentMonitor.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -28,7 +27,7 @@ const limitOf = ({ status }: BackupObject): bigint =>
 /** Whether the member uploads to this location. A new primary counts, because it takes over unless the storage fails. */
 function isUploader(facts: MemberFacts | undefined, location: string | undefined): boolean {
   const archive = archivesIn(facts?.backup).find((each) => each.location === location);
-  if (archive === undefined || archive.state === 'stopped' || lacks(facts, 'uploadOnRequest')) return false;
+  if (archive === undefined || archive.state === 'stopped') return false;
   const isPrimary = facts?.database?.kind === 'reachable' && facts.database.writablePrimary;
   return archive.state === 'active' || (isPrimary && archive.error === undefined);
 }

@@ -32,7 +32,7 @@ async function runOnOldHost(executable: string, text: string): Promise<string> {
 }
 
 beforeAll(async () => {
-  [previous, refused] = await Promise.all([installRelease('0.7.0'), installRelease('0.6.0')]);
+  [previous, refused] = await Promise.all([installRelease('0.8.0'), installRelease('0.7.0')]);
   stack = await Stack.start({ executable: previous, agents: [], env: await resticEnvironment() });
   stack.executable = refused;
   await stack.startAgent('old');
@@ -54,12 +54,12 @@ test('a control plane of the previous release refuses a new agent, which says wh
 test('an older agent that returns after the upgrade is refused, and keeps its member', async () => {
   await Promise.all([stack.agents.get('old'), stack.server.process].map(terminate));
   stack.server = await stack.startServer('server');
-  expect(await runOnOldHost(refused, 'older than 0.7.0')).toContain('upgrade it');
+  expect(await runOnOldHost(refused, 'older than 0.8.0')).toContain('upgrade it');
   const problems = async () => (await legacy.status()).problems?.map(({ code }) => code);
   await expect.poll(problems, { timeout: stack.patience }).toContain('AgentTooOld');
   for (const command of ['describe host old', 'describe mongodb legacy', 'doctor']) {
     const { out } = await stack.belay(command.split(' '));
-    for (const text of ['version 0.6.0', 'belay setup agent']) expect(out, command).toContain(text);
+    for (const text of ['version 0.7.0', 'belay setup agent']) expect(out, command).toContain(text);
   }
   expect(await pidOfLegacy()).toBe(pid);
 });

@@ -1,7 +1,6 @@
 /** Databases lose their first site, fail over, and get it back, with a writer in each site. */
 
-import { globSync, statSync } from 'node:fs';
-import path from 'node:path';
+import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { SUPERSEDED_FILE } from '../../../src/agent/core/layout.ts';
 import { MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
@@ -9,7 +8,6 @@ import { applyS3Storage } from '../backups.ts';
 import { killChild, processesOn } from '../hosts.ts';
 import { createNetwork } from '../namespaces.ts';
 import { addressOf, CONTROL } from '../network/hosts.ts';
-import { installRelease } from '../release.ts';
 import { resticEnvironment } from '../restic.ts';
 import { startS3, type TestS3 } from '../s3.ts';
 import { ENCRYPTION } from '../snapshots.ts';
@@ -23,8 +21,6 @@ const LIMIT = 15 * MINUTE;
 interface Group {
   readonly layouts: readonly Layout[];
   readonly losses: readonly (readonly [Loss, 'with' | 'without'])[];
-  /** The agents in site a are of 0.7.0. */
-  readonly hasOldAgents?: true;
 }
 
 let sites: Sites;
@@ -45,10 +41,9 @@ async function applyStorages(stack: Stack): Promise<void> {
   if (s3 !== undefined) await applyS3Storage(stack, s3, 'bucket', ENCRYPTION);
 }
 
-async function setUp({ layouts, hasOldAgents }: Group): Promise<void> {
+async function setUp({ layouts }: Group): Promise<void> {
   const { c, ...two } = ZONES;
-  const executable = hasOldAgents && (await installRelease('0.7.0'));
-  sites = await Sites.start(layouts.includes('three') ? ZONES : two, executable);
+  sites = await Sites.start(layouts.includes('three') ? ZONES : two);
   s3 = layouts.includes('unequal') ? await startS3({ address: addressOf(CONTROL) }) : undefined;
   await applyStorages(sites.stack);
   databases = await Promise.all(
@@ -112,39 +107,20 @@ function untilOldMembersStop(): Promise<void> {
   );
 }
 
-async function untilOldAgentsUpload(after: Millis): Promise<void> {
-  const { stack } = sites;
-  const [record = ''] = globSync(`${stack.dir}/backups/**/superseded.json`);
-  expect(record).not.toBe('');
-  await each((database) => database.untilWriteIn('a', after));
-  await stack.until(
-    () =>
-      globSync(`${path.dirname(record)}/oplog/**`).some(
-        (file) => (statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0) > after + 3 * SECOND,
-      ),
-    'an upload of the old agents',
-  );
-}
-
-async function loseSiteAndGoBack(
-  loss: Loss,
-  withControlPlane: boolean,
-  { hasOldAgents }: Group,
-): Promise<void> {
+async function loseSiteAndGoBack(loss: Loss, withControlPlane: boolean): Promise<void> {
   const { stack } = sites;
   const forcedAt = await failOver(loss, withControlPlane);
   // Site a was still archiving its own writes then, if it could.
   await each((database) => database.mark(database.layout === 'sharded' ? forcedAt : forcedAt - 5 * SECOND));
   await each((database) => database.untilOffered(Date.now() + 2 * SECOND));
   await sites.bringBack(async () => {
-    await (hasOldAgents ? untilOldAgentsUpload(Date.now()) : untilOldMembersStop());
+    await untilOldMembersStop();
     if (withControlPlane) await sites.untilSuperseded('unequal');
     note('the link to site a returns');
   });
   if (withControlPlane) await sites.untilSuperseded('three');
   await each(async (database) => {
     await database.db.ready();
-    if (hasOldAgents) await database.readKeptData(sites.lostHosts.length);
     const missing = await database.expectMissingWritesReported();
     if (database.canSplit && loss === 'cut off') expect(missing).toBeGreaterThan(10);
     expect(await database.hasPrimariesIn('b')).toBe(true);
@@ -180,7 +156,7 @@ export function testLosses(group: Group): void {
   beforeAll(() => setUp(group), LIMIT);
   afterAll(tearDown);
   test.each(group.losses)('site a is %s %s the control plane, and returns', options, (loss, lost) =>
-    loseSiteAndGoBack(loss, lost === 'with', group),
+    loseSiteAndGoBack(loss, lost === 'with'),
   );
   test('the offered times restore exactly, also on a new installation', options, restoreEverywhere);
 }

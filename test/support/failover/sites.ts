@@ -49,18 +49,16 @@ export class Sites {
     this.zones = zones;
   }
 
-  /** The network must have the hosts. The first agents of the first site run `executable`. */
-  static async start(zones: Zones, executable?: string): Promise<Sites> {
+  /** The network must have the hosts. */
+  static async start(zones: Zones): Promise<Sites> {
     const stack = await Stack.start({
       agents: [],
       env: await resticEnvironment(),
       server: { args: flagsOf(0) },
     });
     stack.patience *= 2;
-    const [sites, current] = [new Sites(stack, zones), stack.executable];
-    stack.executable = executable ?? current;
+    const sites = new Sites(stack, zones);
     await sites.#startAgents(sites.lostHosts);
-    stack.executable = current;
     await sites.#startAgents(sites.#otherHosts);
     for (const [site, hosts] of Object.entries(zones))
       for (const host of hosts)

@@ -1,6 +1,6 @@
 /** A database over sites with a writer in each, which is judged by what those writers were told. */
 
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { BSON } from 'mongodb';
 import { expect } from 'vitest';
@@ -10,8 +10,6 @@ import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { windowPolicy } from '../archive.ts';
 import { Backups } from '../backups.ts';
 import { Database, type Fields } from '../database.ts';
-import { preservedDocuments, problemsWith } from '../integrity.ts';
-import { MONGODB } from '../mongodb.ts';
 import type { Stack } from '../stack.ts';
 import type { Sites } from './sites.ts';
 import { SiteWriter, WRITES, type Write } from './writer.ts';
@@ -123,18 +121,6 @@ export class Stretched {
 
   get #acknowledged(): readonly Write[] {
     return [...this.#writers.values()].flatMap(({ acknowledged }) => acknowledged);
-  }
-
-  /** Reads and then deletes the data directories that the agents of 0.7.0 keep whole. */
-  async readKeptData(count: number): Promise<void> {
-    const keptIn = (status: MongoDBStatus) => problemsWith(status, 'UnreplicatedData');
-    const status = await this.#backups.untilDatabase((status) => keptIn(status).length === count);
-    const current = await idsIn(this.db);
-    for (const problem of keptIn(status)) {
-      for (const { _id } of await preservedDocuments(problem, NAMESPACE, MONGODB))
-        if (!current.has(_id)) this.#reported.add(_id);
-      rmSync(problem.details!.path!, { recursive: true });
-    }
   }
 
   /** Checks that the reported files have each missing write and no other one, and returns the number of those writes. */

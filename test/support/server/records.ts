@@ -15,7 +15,6 @@ import { BACKUP_FINALIZER, databaseCaSecrets } from '../../../src/mongodb/effect
 import { PROVIDER_KINDS } from '../../../src/mongodb/effects/setup.ts';
 import { recordProblems } from '../../../src/mongodb/plan/protection/recovery/taskResults.ts';
 import { desiredFrom } from '../../../src/mongodb/plan/spec/desired.ts';
-import { FEATURES } from '../../../src/protocol/features.ts';
 import { storageLocation } from '../../../src/protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../../src/protocol/storageCommands.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';
@@ -116,9 +115,7 @@ export async function makeRecords() {
       .map((directory) => ({ prefix: directory.slice(location.length + 1), backups: [backup], ranges: [] }));
     return { ok: true, found, ...(record && { record }) };
   };
-  const hosts = deps.agents
-    .hosts()
-    .map((host) => ({ ...host, facts: { ...host.facts, features: [...FEATURES] } }));
+  const hosts = deps.agents.hosts();
   Object.assign(deps.agents, {
     storage,
     hosts: () => hosts,

@@ -2,7 +2,6 @@
 
 import { waitingPeriod } from '../../../base/periods.ts';
 import { DAY, formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { lacks, upgradeAdvice } from '../../../protocol/features.ts';
 import { isVoter, type SetMember } from './availability/check.ts';
 import { hasDamagedFiles } from './damage.ts';
 import {
@@ -95,7 +94,6 @@ export const successorsOf = (input: Input, sick: MemberView): readonly MemberVie
 
 /** Why a sick member must not be killed; null if the others keep a majority and can elect a primary. */
 export function killObstacle(input: Input, sick: MemberView): string | null {
-  if (lacks(sick.facts, 'diskWatch')) return upgradeAdvice(sick.member.host, 'diskWatch');
   const needed = majority(replicaSetOf(sick, input.all).members.filter(isVoter).length);
   const working = workingVoters(input, sick).length;
   if (working < needed)

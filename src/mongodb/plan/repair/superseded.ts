@@ -3,7 +3,6 @@
  * committed, so they copy the data again. Their agents keep the old data, and extract the writes that the survivors lack.
  */
 
-import { lacks } from '../../../protocol/features.ts';
 import { SUPERSEDED } from '../../../protocol/fork.ts';
 import type { OpTime } from '../../../protocol/oplogRanges.ts';
 import { awaitsTerm } from '../core/activity/clients.ts';
@@ -49,7 +48,7 @@ function abandonSearches(input: PlannerInput): State {
     const { facts } = input.all.find((view) => view.member.name === member) ?? {};
     const retry = retryOf(input.state, 'findFork', member);
     const keepsFailing = retry !== null && (retry.failures >= ATTEMPTS || retry.refused !== undefined);
-    return lacks(facts, 'forks') || facts?.simulated === true || keepsFailing;
+    return facts?.simulated === true || keepsFailing;
   };
   return searches(input)
     .filter(isHopeless)
@@ -111,7 +110,6 @@ export function trackSuperseded(input: PlannerInput): State {
   }, abandonSearches(input));
 }
 
-/** An agent of the previous release extracts no writes, and keeps all of the old data instead. */
 export function resyncSuperseded(input: PlannerInput): State {
   const hasReturned = (view: MemberView): boolean => {
     const { member, facts, database } = view;

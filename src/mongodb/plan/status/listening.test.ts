@@ -58,7 +58,6 @@ test('chosen addresses are no problem, but the database is not called private', 
   });
 });
 
-test('a new database needs a current agent, and a restart after its upgrade', () => {
-  expect(database({}, {}, { features: [] }).reason).toBe('AllAddresses');
+test('members that an earlier agent started need a restart', () => {
   expect(database({}, {}, WIDE).problem?.remedies?.[0]?.command).toBe('belay restart orders -n default');
 });

@@ -17,7 +17,7 @@ const stalled = (waitsFor: string, forMillis = 20 * SECOND): MemberCondition => 
   database: { majorityWrites: { kind: 'stalled', waitsFor, forMillis } },
 });
 const ACKNOWLEDGED = { majorityWrites: { kind: 'acknowledged' } } as const;
-const OLD_AGENT = { features: [] };
+const WATCHED = { serviceId: '' };
 const SILENT = { ...HOST_DOWN, unanswered: true } as const;
 const NARROW = { lagMillis: 4 * MINUTE };
 const BLIND = { cannotReach: [1, 2] };
@@ -31,9 +31,9 @@ test.each<[string, MemberConditions, string, string]>([
   ['a blocked primary', { 0: stalled('primary') }, 'Down Stalled', `${NOT}: the primary orders-0 completes no write`],
   ['secondaries that look healthy', { 0: stalled('secondaries') }, 'Down Stalled', `${NOT}: too few secondaries of orders confirm the primary's writes`],
   ['a narrow and a dead secondary', { 0: stalled('secondaries'), 1: NARROW, 2: EXITED }, 'Down Stalled', `${NOT}: orders-2 stopped unexpectedly; orders-1 has not caught up with the primary`],
-  ['the same with agents of 0.7.0', { 0: { facts: OLD_AGENT }, 1: NARROW, 2: EXITED }, 'Down Stalled', 'writes appear not to be acknowledged: orders-2 stopped unexpectedly; orders-1 has not caught up with the primary'],
+  ['the same without agents', { 0: { facts: WATCHED }, 1: NARROW, 2: EXITED }, 'Down Stalled', 'writes appear not to be acknowledged: orders-2 stopped unexpectedly; orders-1 has not caught up with the primary'],
   ['a primary without its agent', { 0: { lost: 'agent' }, 1: stalled('journal') }, 'Down Stalled', `${NOT}: the primary orders-0 does not flush its journal to disk; orders-0 has no connected agent`],
-  ['a primary with an agent of 0.7.0', { 0: { facts: OLD_AGENT }, 1: stalled('primary') }, 'Down Stalled', `${NOT}: the primary orders-0 completes no write`],
+  ['a primary that measures nothing', { 0: { facts: WATCHED }, 1: stalled('primary') }, 'Down Stalled', `${NOT}: the primary orders-0 completes no write`],
   ['a secondary that contradicts the primary', { 1: stalled('primary') }, 'Healthy Available', '3 of 3 members healthy'],
   ['failed heartbeats', { 0: BLIND }, 'Down Stalled', `${NOT}: orders-1 and orders-2 have lost contact with other members`],
   ['failed heartbeats while writes are acknowledged', { 0: { ...BLIND, database: ACKNOWLEDGED } }, 'Degraded Available', 'writes work, but one more failure can stop them: orders-1 and orders-2 have lost contact with other members'],

@@ -1,10 +1,8 @@
 /** Status warnings about spec fields that are not in effect on running members. */
 
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
-import { DEFAULT_TIMING, timingOf } from '../../../model/kinds/timing.ts';
 import { requiresClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
 import { enforcedMechanisms } from '../../../model/mongodb/mechanisms.ts';
-import { lacks, upgradeAdvice } from '../../../protocol/features.ts';
 import { goalHash } from '../core/configInputs.ts';
 import { type MemberView, runsAssignedConfig } from '../core/interpret.ts';
 import { type ProblemDraft, problem } from '../core/problems.ts';
@@ -57,10 +55,5 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     facts?.enforced?.clientCertificates !== true
   )
     warnings.push(notEnforced('spec.security.authentication.requireClientTLSAuthentication'));
-  const { diskTimeout } = timingOf(desired);
-  if (diskTimeout > DEFAULT_TIMING.diskTimeout && member.role !== 'router' && lacks(facts, 'diskWatch'))
-    warnings.push(
-      problem('NotEnforced', `spec.timing.diskTimeout: ${upgradeAdvice(member.host, 'diskWatch')}`),
-    );
   return warnings;
 }

@@ -66,16 +66,16 @@ async function earlierInstallation(hosts: readonly string[], lost: readonly stri
 test('an old agent stops the upgrade before the store changes, until that agent is upgraded', async () => {
   const { options, schema, content, startAgent } = await earlierInstallation(['db1', 'db2']);
   const before = content();
-  startAgent('db1', '0.7.0');
-  const old = startAgent('db2', '0.6.0');
+  startAgent('db1', '0.8.0');
+  const old = startAgent('db2', '0.7.0');
   await expect(openControlPlane(options)).rejects.toMatchObject({
     code: 'AgentsTooOld',
-    message: expect.stringContaining('1 agent older than 0.7.0 without a control plane: db2 (0.6.0).'),
+    message: expect.stringContaining('1 agent older than 0.8.0 without a control plane: db2 (0.7.0).'),
     fix: expect.stringContaining('belay setup agent'),
   });
   expect(content() === before).toBe(true);
   old.close();
-  startAgent('db2', '0.8.0');
+  startAgent('db2', '0.9.0');
   await (await openControlPlane(options)).close();
   expect(schema()).toBe(7);
 }, 30_000);
@@ -83,7 +83,7 @@ test('an old agent stops the upgrade before the store changes, until that agent 
 test("the upgrade waits neither for the control plane's own agent nor for a lost host", async () => {
   const { options, schema, startAgent } = await earlierInstallation(['local', 'gone', 'db1'], ['gone']);
   startAgent('gone', '0.5.0');
-  startAgent('db1', '0.7.0');
+  startAgent('db1', '0.8.0');
   await (await openControlPlane({ ...options, ownHost: 'local' })).close();
   expect(schema()).toBe(7);
 }, 30_000);
@@ -111,9 +111,9 @@ test('the refusal has the remedy of each platform with an old agent, and fits a 
   const pods = Array.from({ length: 500 }, (_, i) =>
     dedicatedHostName('kubernetes', 'p', `${'x'.repeat(40)}-${i}`),
   );
-  const versions = new Map(pods.map((pod) => [pod, '0.2.0'])).set('db1', '0.7.0');
+  const versions = new Map(pods.map((pod) => [pod, '0.2.0'])).set('db1', '0.8.0');
   expect(oldAgentsError(versions)?.fix).toMatch(/^for pods, [^;]*database\.image=[^;]*$/);
-  const error = oldAgentsError(versions.set(dedicatedHostName('zerops', 'uid', 'orders0'), '0.6.0'));
+  const error = oldAgentsError(versions.set(dedicatedHostName('zerops', 'uid', 'orders0'), '0.7.0'));
   expect(error?.fix).toContain('for Zerops');
   expect(`${error?.message}${error?.fix}`.length).toBeLessThan(2000);
 });

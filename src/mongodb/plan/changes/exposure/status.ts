@@ -2,7 +2,6 @@
 
 import { PUBLIC_HORIZON } from '../../../../model/kinds/horizons.ts';
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
-import { upgradeAdvice } from '../../../../protocol/features.ts';
 import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { configOf, primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -17,13 +16,7 @@ import {
   wantedHorizons,
   wantsPublicHorizon,
 } from '../../lifecycle/membership/horizons.ts';
-import {
-  elsewhereText,
-  listensElsewhere,
-  listensWidely,
-  undeclaredText,
-  withUnknownAddresses,
-} from './listening.ts';
+import { elsewhereText, listensElsewhere, listensWidely, undeclaredText } from './listening.ts';
 import { isPublic } from './policy.ts';
 import { deferral, exposureFacts, isRouteCurrent, mayBeOpen, routeBlocks } from './routes.ts';
 
@@ -130,9 +123,6 @@ function withoutRoutes(input: Input): Report {
   const more = horizons === '' ? '' : `; Belay does not route or filter the horizons: ${horizons}`;
   const wide = input.all.filter(listensWidely);
   if (wide.length > 0) return exposed('Unknown', 'AllAddresses', undeclaredText(wide) + more);
-  const [unknown] = withUnknownAddresses(input);
-  if (unknown !== undefined)
-    return exposed('Unknown', 'AllAddresses', upgradeAdvice(unknown.member.host, 'hostAddress') + more);
   const notes = input.all.filter(listensElsewhere).slice(0, 1).map(elsewhereText);
   return exposed('False', 'Private', ['reachable at the host addresses', ...notes].join('; ') + more);
 }

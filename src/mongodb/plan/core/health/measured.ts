@@ -1,7 +1,6 @@
 /** What the agents of one replica set have measured of its majority writes. */
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
-import { lacks } from '../../../../protocol/features.ts';
 import type { MajorityWrites } from '../../../../protocol/writes.ts';
 import { hasEnded, latestConfigOf, type MemberView, majority, primaryOf } from '../interpret.ts';
 import { memberHost } from '../topology.ts';
@@ -11,11 +10,11 @@ import type { Desired } from '../types.ts';
 export const STALLING_LAG: Millis = MINUTE;
 
 /**
- * Whether a member's agent measures majority writes. An agent of 0.7.0 does not measure, and a watched
- * member has no agent. After a reconnect, the first report has no status yet.
+ * Whether a member's agent measures majority writes. A watched member has no agent, and so no service.
+ * After a reconnect, the first report has no status yet.
  */
 export const measuresWrites = (view: MemberView | null): boolean =>
-  view?.database?.config != null && !lacks(view.facts, 'measuredWrites');
+  view?.database?.config != null && view.facts?.serviceId !== '';
 
 /**
  * What the agents have measured of majority writes. Undefined if the measurements say nothing that the members' states do not.

@@ -49,7 +49,7 @@ function measuredSnapshot({ status }: BackupRequest): MeasuredSnapshot {
   return {
     takenAt: timeOf(status.restoreTo),
     millis,
-    // An agent of 0.7.0 reports no hold, and pauses the checkpoints for nearly the whole snapshot.
+    // A snapshot from before 0.8.0 has no recorded hold, and paused the checkpoints nearly throughout.
     holdMillis: holdMillis ?? (method === 'online' ? millis : lockedMillis),
     restoredBytes,
     addedBytes,

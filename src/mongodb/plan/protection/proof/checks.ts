@@ -2,7 +2,6 @@
 
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { formatBytes } from '../../../../base/units.ts';
-import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
 import { JOB_MEMORY, MEMORY_RESERVE, PROOF_RESERVE } from '../../../../protocol/recovery.ts';
 import { snapshotMembers } from '../../core/activity/backup.ts';
 import { restoreStopsBackups } from '../../core/activity/restore.ts';
@@ -50,8 +49,6 @@ export function provableSource(input: PlannerInput, backup: BackupRequest): Resu
 function memberObstacle(input: PlannerInput, view: MemberView, source: RestoreSource): string | null {
   const { member, facts } = view;
   if (facts === null || !isHealthy(view, input.all)) return `${member.name} is not healthy`;
-  if (source.snapshotTime !== undefined && lacks(facts, 'continuationProofs'))
-    return upgradeAdvice(member.host, 'continuationProofs');
   if (availableMemory(view) < NEEDED_MEMORY)
     return `${member.name} has less than ${formatBytes(NEEDED_MEMORY)} of memory available; ${memoryRemedy(input, view)}`;
   if (freeSpace(view) < NEEDED_SPACE)

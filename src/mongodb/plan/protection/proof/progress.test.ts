@@ -270,11 +270,3 @@ test('a continuation has no range once its snapshot has failed a drill', () => {
   db.backups[0] = { ...db.backups[0]!, drillFailure: 'invalid' };
   expect(db.ranges).toEqual([]);
 });
-
-test('an agent of 0.7.0 gets no proof of a continuation, which it would fail', () => {
-  const db = restored();
-  addContinuation(db);
-  db.facts = { features: [] };
-  db.wait(2 * MINUTE);
-  expect([db.prove(), db.summary?.message]).toEqual([[], expect.stringContaining('upgrade it')]);
-});

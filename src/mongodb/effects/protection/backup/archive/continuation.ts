@@ -5,7 +5,6 @@ import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import { directoryNameOf } from '../../../../../protocol/backupDirectory.ts';
 import { snapshotBackup } from '../../../../../protocol/backupInfo.ts';
 import { continuationName, type HistoryLink, historyLink } from '../../../../../protocol/continuation.ts';
-import { lacks, upgradeAdvice } from '../../../../../protocol/features.ts';
 import type { CommandOf } from '../../../../../protocol/goalConfig.ts';
 import { storageLocation } from '../../../../../protocol/storage.ts';
 import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
@@ -23,7 +22,7 @@ import { backupState, managedUsersOf } from '../../../../plan/protection/backup/
 import type { DataOrigin } from '../../../../plan/protection/backup/types.ts';
 import { run } from '../../../core/commands.ts';
 import type { Effect } from '../../../core/effect.ts';
-import { done, factsOf, failed, member, type Work } from '../../../core/work.ts';
+import { done, failed, member, type Work } from '../../../core/work.ts';
 import { backupsInFolder, createBackup } from '../catalog/laterBackups.ts';
 import type { BackupObject } from '../catalog/objects.ts';
 import { repositoryOf } from '../snapshots/jobs.ts';
@@ -43,8 +42,6 @@ async function writeContinuation(
   if (backupsInFolder(work, storage).some(isRecorded)) return done();
 
   const isFork = origin.forkId !== undefined;
-  const older = primaries.find((via) => isFork && lacks(factsOf(work, via), 'forks'));
-  if (older !== undefined) return done({ obstacle: upgradeAdvice(member(work, older).host, 'forks') });
   const forkOn = (via: string): Pick<CommandOf<'linkHistory'>, 'fork'> => {
     const { last } = setsForkedIn(state, origin.prefix)[member(work, via).replicaSet] ?? {};
     return isFork ? { fork: { ...(last && { last }) } } : {};

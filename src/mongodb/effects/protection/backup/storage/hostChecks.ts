@@ -44,7 +44,7 @@ function resultOf(result: StorageResult): HostResult {
     return result.hanging || result.code === NOT_MOUNTED
       ? { state: 'works' }
       : { state: 'fails', client: 'Belay', message: result.message };
-  const { own, restic = result.restic } = result.trial ?? {};
+  const { own, restic } = result.trial ?? {};
   for (const [client, trial] of [
     ['Belay', own],
     ['restic', restic],

@@ -182,7 +182,6 @@ test('a new storage is Ready only after its trial, which each host then makes on
 test.each([
   [0, 'ab', trial(FAILS), 'Failed', 'StorageUnavailable'],
   [0, 'ab', trial(WORKS, FAILS), 'Failed', 'SnapshotsUnsupported'],
-  [0, 'ab', { ok: true, found: [], restic: FAILS }, 'Failed', 'SnapshotsUnsupported'],
   [1, 'ab', trial(FAILS), 'Degraded', 'HostsFailing'],
   [0, 'a', trial(WORKS, FAILS), 'Degraded', 'HostsFailing'],
 ])(

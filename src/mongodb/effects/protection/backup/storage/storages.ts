@@ -11,7 +11,6 @@ import type { Store } from '../../../../../engine/store.ts';
 import type { BackupStorage } from '../../../../../model/index.ts';
 import { CAPABILITIES } from '../../../../../model/kinds/platforms.ts';
 import { noPasswordText } from '../../../../../model/kinds/snapshotRules.ts';
-import { lacks } from '../../../../../protocol/features.ts';
 import type { SnapshotRepository } from '../../../../../protocol/snapshot.ts';
 import { type StorageTarget, storageLocation } from '../../../../../protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
@@ -134,7 +133,6 @@ export const onHost = (host: string, message: string): string =>
 function noHostText(command: StorageCommand, preferred: readonly string[]): string {
   const { storage } = command;
   const text = 'no host that can reach the storage is connected';
-  if (command.kind === 'tryPassword') return `${text}, or its agent is older than 0.8.0`;
   const hosts = [...new Set(preferred)].filter((name) => !isDedicatedHost(name)).slice(0, 5);
   return storage.type === 'filesystem' && hosts.length > 0
     ? `${text}; start the agent on ${hosts.join(' or ')}, or declare the hosts that will not return lost`
@@ -289,8 +287,6 @@ export class Storages {
     const usable = (hosts: readonly HostReport[]): readonly string[] =>
       hosts
         .filter(({ connected, facts }) => connected && !facts.simulated && !excluded.includes(facts.name))
-        .filter(({ facts }) => command.kind !== 'tryPassword' || !lacks(facts, 'passwordTrials'))
-        .filter(({ facts }) => command.kind !== 'fork' || !lacks(facts, 'forks'))
         .map(({ facts }) => facts.name)
         .sort((a, b) => rank(a) - rank(b));
     const own = usable([...new Set(preferred)].flatMap((name) => this.#agents.host(name) ?? []));

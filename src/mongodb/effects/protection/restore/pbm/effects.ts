@@ -9,7 +9,7 @@ import { primaryOf } from '../../../../plan/core/interpret.ts';
 import { groupsOf, memberHost } from '../../../../plan/core/topology.ts';
 import { isInKeyFile } from '../../../../plan/protection/backup/pbm/keys.ts';
 import { isFullLogical } from '../../../../plan/protection/restore/method.ts';
-import { foundingConfig, unblockedReadsWarning } from '../../../../plan/protection/restore/pbm/stages.ts';
+import { foundingConfig } from '../../../../plan/protection/restore/pbm/stages.ts';
 import type { PbmStage } from '../../../../plan/protection/restore/pbm/types.ts';
 import { replacedPasswords } from '../../../../plan/protection/restore/replacedPasswords.ts';
 import { filesNameOf, replicaSetMapping } from '../../../../plan/protection/restore/source.ts';
@@ -47,7 +47,7 @@ const ownUsers = ({ state }: Work, restore: ActiveRestore): readonly string[] =>
 /** Blocks writes for a restore. A restore of collections also blocks the reads of their databases. */
 const blockWrites = stage(async (work, via, restore) => {
   const databases = restore.namespaces.map((name) => name.slice(0, name.indexOf('.')));
-  const blocksReads = databases.length > 0 && unblockedReadsWarning(inputOf(work)) === null;
+  const blocksReads = databases.length > 0;
   const reads = blocksReads && { reads: { databases, except: ownUsers(work, restore) } };
   const effect = await commandAs(work, via, 'backup', { kind: 'setWriteBlock', blocked: true, ...reads });
   return (blocksReads && (await invalidateRouterCaches(work, via))) || effect;
@@ -106,10 +106,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
       ({ role, component }) => (role !== 'router' && component.memoryBytes) || [],
     );
     // The routers of a sharded cluster are stopped instead.
-    const withholdsLogins =
-      isFullLogical(restore) &&
-      work.desired.sharded === null &&
-      unblockedReadsWarning(inputOf(work)) === null;
+    const withholdsLogins = isFullLogical(restore) && work.desired.sharded === null;
     return {
       kind: 'restore',
       ...(limits.length > 0 && { memoryBytes: Math.min(...limits) }),

@@ -6,7 +6,6 @@
 import { waitingPeriod } from '../../../../../base/periods.ts';
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import { nextDirectory, parseDirectory } from '../../../../../protocol/backupDirectory.ts';
-import { lacks } from '../../../../../protocol/features.ts';
 import { awaitsTerm, epochAt } from '../../../core/activity/clients.ts';
 import { forkOfDirectory, forksOf, setsForkedIn, withFork } from '../../../core/activity/forks.ts';
 import { restoreStopsBackups } from '../../../core/activity/restore.ts';
@@ -113,7 +112,7 @@ export function abandonedWriteSteps(input: PlannerInput): readonly BackupStep[] 
     const primaries = Object.entries(setsForkedIn(state, directory))
       .filter(([, { ends = [], leftOut }]) => ends.length > 0 && Object.keys(leftOut).length > 0)
       .map(([set]) => primaryOf(viewsOfSet(input, set)));
-    const names = primaries.flatMap((view) => (view && !lacks(view.facts, 'forks') ? view.member.name : []));
+    const names = primaries.flatMap((view) => view?.member.name ?? []);
     if (names.length < primaries.length) return [];
     return unread
       .filter((storage) => !unsealed.includes(storage) && storageObstacle(input, storage) === null)

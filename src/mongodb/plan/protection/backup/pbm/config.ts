@@ -25,14 +25,7 @@ import { canSnapshotToMain, schedulesSnapshots } from '../snapshots/snapshots.ts
 import { backupState, isContinuous, policyOf, savesOplogWithPbm } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import { inventoryOf, usesPbm } from './agents.ts';
-import {
-  configRevision,
-  configuredAs,
-  hostWithoutKeyFile,
-  needsNoKeys,
-  pbmStorage,
-  queuedStorages,
-} from './keys.ts';
+import { configRevision, configuredAs, needsNoKeys, pbmStorage, queuedStorages } from './keys.ts';
 import type { PbmConfig, PbmTask } from './types.ts';
 
 /** The least time between two repairs of an unchanged config. */
@@ -62,7 +55,7 @@ function savesOplogOnly(input: PlannerInput): boolean {
  */
 function isUnwantedProfile(input: PlannerInput, name: string): boolean {
   if (name === pbmStorage(input)) return true;
-  if (hostWithoutKeyFile(input) !== undefined || queuedStorages(input).includes(name)) return false;
+  if (queuedStorages(input).includes(name)) return false;
   const mayHaveOldKeys = storageOf(input, name)?.s3 !== undefined && profileTask(input, name) !== null;
   return mayHaveOldKeys || !needsNoKeys(input, name);
 }

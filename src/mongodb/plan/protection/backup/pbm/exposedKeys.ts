@@ -9,7 +9,7 @@ import type { State } from '../../../core/types.ts';
 import { backupsOf, hasArchive, storageOf } from '../catalog/backups.ts';
 import { backupState, savesOplogWithPbm, withBackup } from '../state.ts';
 import { hasRunPbm } from './agents.ts';
-import { configRevision, hostWithoutKeyFile, needsNoKeys } from './keys.ts';
+import { configRevision, needsNoKeys } from './keys.ts';
 
 /** The storages whose current keys are in PBM's config. */
 function configuredWithKeys(input: PlannerInput): readonly string[] {
@@ -41,8 +41,6 @@ export function recordExposedKeys(input: PlannerInput): State {
 /** What must be done first, because PBM would get the new keys in the same way; null if it would not. */
 function precondition(input: PlannerInput, name: string): string | null {
   if (backupState(input.state).withoutPbm !== undefined) return null;
-  const host = hostWithoutKeyFile(input);
-  if (host !== undefined) return `upgrade the agent on ${host}`;
   if (storageOf(input, name)?.s3?.minio)
     return 'remove client: minio from the storage, or take only snapshots';
   return savesOplogWithPbm(input) && !needsNoKeys(input, name)

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
-import { FEATURES } from '../../../../../protocol/features.ts';
 import { JOB_STEP } from '../../../core/stepNames.ts';
 import { goalSteps } from '../goals.ts';
 import { withBackup } from '../state.ts';
@@ -18,7 +17,6 @@ const bucket = (fingerprint: string): Partial<ObservedStorage> => ({
 /** PBM runs, and is yet to be configured for a bucket with the keys `a`. */
 function onBucket(policy: Partial<DesiredBackup> = NIGHTLY): BackupFixture {
   const f = new BackupFixture(policy);
-  f.features = FEATURES;
   f.storage = bucket('a');
   return f;
 }
@@ -94,12 +92,11 @@ test('while PBM saves the oplog, other keys stay in a profile only for their bac
   expect(remedies(f)).toEqual([expect.stringMatching(/^second: replace spec.backup.pitr/)]);
 });
 
-test('keys that an agent of 0.7.0 has given to PBM are removed after its upgrade, and reported until they change', () => {
+test('keys that PBM has in its config are removed, and reported until they change', () => {
   const f = onBucket();
-  f.features = FEATURES.filter((name) => name !== 'pbmKeyFile');
+  f.storage = { ...bucket('a'), s3: { ...bucket('a').s3, minio: true } };
   f.configure();
-  expect(remedies(f)).toEqual([expect.stringContaining('upgrade the agent on')]);
-  f.features = FEATURES;
+  f.storage = bucket('a');
   expect(nextTask(f)).toMatchObject({ kind: 'configure', config: { keyFile: true }, resync: true });
   f.configure();
   expect(remedies(f)).toEqual([expect.stringMatching(/^main: create new S3 keys.*belay apply -f FILE/)]);

@@ -2,7 +2,6 @@
  * Keeps the S3 keys out of PBM's config, which is in the database, in its oplog and in every backup. The members give PBM the keys
  * in a file instead. That file serves all storages alike, so PBM works on storages with different keys one after the other.
  */
-import { lacks } from '../../../../../protocol/features.ts';
 import { restoreStopsBackups } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { ProblemDraft } from '../../../core/problems.ts';
@@ -17,11 +16,6 @@ import {
 import { backupState, policyOf, savesOplogWithPbm, withBackup } from '../state.ts';
 import type { ObservedStorage, S3Access } from '../types.ts';
 import type { PbmConfig } from './types.ts';
-
-/** The host of a member whose agent has no key file, and removes a profile in a way that ends the restorable range. */
-export const hostWithoutKeyFile = ({ all }: PlannerInput): string | undefined =>
-  all.find(({ member, facts }) => member.role !== 'router' && lacks(facts, 'pbmKeyFile'))?.member.host ??
-  undefined;
 
 const accessOf = (input: PlannerInput, name: string | undefined): S3Access | undefined =>
   storageOf(input, name)?.s3;
@@ -65,7 +59,7 @@ export function pbmStorage(input: PlannerInput): string | undefined {
   const [own, other] = [accessOf(input, main), accessOf(input, next)];
   const needsOtherKeys =
     readsKeyFile(own) && readsKeyFile(other) && own.keys?.fingerprint !== other.keys?.fingerprint;
-  return needsOtherKeys && hostWithoutKeyFile(input) === undefined ? next : main;
+  return needsOtherKeys ? next : main;
 }
 
 /** Why a job on this storage must wait for its keys to be in the file. */
@@ -87,7 +81,7 @@ export function updateKeyFile(input: PlannerInput): State {
   // Adding or removing the file restarts pbm-agent.
   if (active ? active.stage === 'restoreData' : hold?.physical) return state;
   const none = keyFile === undefined ? state : withBackup(state, { keyFile: undefined });
-  if (withoutPbm !== undefined || hostWithoutKeyFile(input) !== undefined) return none;
+  if (withoutPbm !== undefined) return none;
   const source = restoreStopsBackups(state) ? active?.source : undefined;
   const restored =
     source && source.snapshot === undefined

@@ -6,7 +6,6 @@ import {
   onlineSnapshotProblem,
   writeStallLimit,
 } from '../../../../../model/kinds/snapshotRules.ts';
-import { lacks, upgradeAdvice } from '../../../../../protocol/features.ts';
 import { cloneObstacle, SNAPSHOT_LOCK_LIMIT, spaceObstacle } from '../../../../../protocol/snapshot.ts';
 import { isBackupsOnly } from '../../../core/activity/adoption.ts';
 import { sentJobs } from '../../../core/activity/backup.ts';
@@ -51,16 +50,12 @@ function decide(input: PlannerInput, view: MemberView, whyLong: string | null): 
   if (problem === null) return { obstacle: null };
   if (row.votes === 0 && isBackupsOnly(input.state) && !commitsWrites(set))
     return { obstacle: `${view.member.replicaSet} does not commit writes, which a snapshot needs` };
-  // An agent of 0.7.0 keeps what the spec meant to it, so that its snapshots continue until it is upgraded.
-  const isOldPrimary = primaryOf(all) === view && lacks(view.facts, 'primaryStallLimit');
-  const policy = { ...desired.backup, ...(isOldPrimary && { snapshotMethod: 'Locked' as const }) };
-  const anyLength = acceptsLongStall(policy, desired.interruption);
+  const anyLength = acceptsLongStall(desired.backup, desired.interruption);
   if (anyLength && problem === unavoidable && (copies > 0 || set.members.length === 1))
     return { obstacle: null, ...(writeProblem !== null && { stall: 'unbounded' }) };
   const stalls = `writes would stall without ${name}${writeProblem ? `: ${writeProblem}` : ''}`;
   // A snapshot succeeds only when its last write is majority-committed.
   if (stallLimitOf(desired) === null || !commitsWrites(set)) return { obstacle: stalls };
-  if (isOldPrimary) return { obstacle: upgradeAdvice(view.member.host, 'primaryStallLimit') };
   return whyLong === null
     ? { obstacle: null, stall: 'bounded' }
     : { obstacle: `the lock of ${name} would stall writes for too long: ${whyLong}` };

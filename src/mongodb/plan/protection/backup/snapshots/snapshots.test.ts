@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { backupCondition, backupWarnings } from '../../../../../../test/support/plan/problems.ts';
 import { GIB, MINUTE } from '../../../../../base/units.ts';
-import { FEATURES } from '../../../../../protocol/features.ts';
 import type { SnapshotProgress } from '../../../../../protocol/snapshot.ts';
 import type { DesiredMember } from '../../../core/types.ts';
 import { cancelStep, disruptionsOf, guard, startStep, underWay } from '../../../steps.ts';
@@ -192,18 +191,15 @@ describe('the member', () => {
     expect(backupCondition(f.scene()).status).toBe('True');
   });
 
-  test.each<[Partial<DesiredBackup>, boolean, object, typeof FEATURES?]>([
-    [{}, false, { interrupts: false, stallLimit: 5000, online: { isFirst: true } }],
-    [{}, true, { interrupts: false, stallLimit: 5000, online: { isFirst: true } }],
-    [{ maxWriteStall: '3s' }, true, { interrupts: false, stallLimit: 3000, online: { isFirst: true } }],
+  test.each<[Partial<DesiredBackup>, boolean, object]>([
+    [{}, false, { interrupts: false, stallLimit: 5000, online: { isFirst: false } }],
+    [{}, true, { interrupts: false, stallLimit: 5000, online: { isFirst: false } }],
+    [{ maxWriteStall: '3s' }, true, { interrupts: false, stallLimit: 3000, online: { isFirst: false } }],
     [LOCKED, true, { interrupts: true }],
-    [{}, true, { interrupts: true, online: { isFirst: true } }, []],
-    [{}, false, /cannot limit the stall .*upgrade it/, []],
     [LOCKED, false, /interruption: Allowed/],
     [{ ...LOCKED, maxWriteStall: '3s' }, true, /remove spec.backup.snapshotMethod .* reflinks/],
-  ])('is the only one: %o, interruption %s', (policy, interruption, expected, features = FEATURES) => {
+  ])('is the only one: %o, interruption %s', (policy, interruption, expected) => {
     const f = new BackupFixture(policy);
-    f.features = features;
     f.desired = { ...f.desired, interruption, members: f.desired.members.slice(0, 1) };
     f.state = { ...f.state, members: f.state.members.slice(0, 1) };
     f.volume = { id: 'v', totalBytes: 80 * GIB, freeBytes: 40 * GIB, reflinks: false };
@@ -327,7 +323,7 @@ describe('with a member down', () => {
 
   test('without reflinks, the snapshot is online if the volume has room', () => {
     expect(degraded({}, { reflinks: false }).state.backup?.job?.task).toMatchObject({
-      snapshot: { online: { isFirst: true }, stallLimit: 5000 },
+      snapshot: { online: { isFirst: false }, stallLimit: 5000 },
     });
     expect(statusOf(degraded({}, { reflinks: false, freeBytes: GIB }), 's')?.message).toContain(
       'of free space',

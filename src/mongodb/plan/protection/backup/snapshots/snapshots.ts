@@ -3,7 +3,6 @@
 import { formatDuration, formatList, formatMoment, MINUTE, type Millis } from '../../../../../base/units.ts';
 import { noPasswordText, shardedSnapshotProblem } from '../../../../../model/kinds/snapshotRules.ts';
 import { parseBytes } from '../../../../../model/schema/quantity.ts';
-import { lacks, upgradeAdvice } from '../../../../../protocol/features.ts';
 import { spaceObstacle } from '../../../../../protocol/snapshot.ts';
 import { isBackupsOnly } from '../../../core/activity/adoption.ts';
 import { namesPbm, sentJobs } from '../../../core/activity/backup.ts';
@@ -168,17 +167,11 @@ function damageObstacle(input: PlannerInput, { member }: MemberView): string | n
     : null;
 }
 
-const rateObstacle = ({ desired }: PlannerInput, { member, facts }: MemberView): string | null =>
-  desired.backup?.maxUploadRate !== undefined && lacks(facts, 'uploadRate')
-    ? upgradeAdvice(member.host, 'uploadRate')
-    : null;
-
 const memberObstacle = (input: PlannerInput, view: MemberView, storage: string): string | null =>
   tagObstacle(input, view) ??
   damageObstacle(input, view) ??
   plannedLock(input, view).obstacle ??
   mountObstacle(input, storage, [view])?.message ??
-  rateObstacle(input, view) ??
   (view.facts?.backup === undefined ? `${view.member.name} is starting` : null);
 
 /** Why a snapshot cannot start now; null if it can. */
@@ -303,9 +296,7 @@ function memberTask(
     },
     interrupts,
     ...(stallLimit !== null && { stallLimit }),
-    ...(isOnline && {
-      online: { isFirst: !copiedMembers(input, storage).includes(view.member.name) },
-    }),
+    ...(isOnline && { online: { isFirst: false } }),
     ...(isBackupsOnly(input.state) && { backupMember: true }),
     ...uploadRateOf(desired),
     readData: last?.status.problem !== undefined || hasUnrepairedDamage(input, storage),

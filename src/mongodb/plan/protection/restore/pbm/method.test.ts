@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import type { RestoreRequest, RestoreSource } from '../types.ts';
 import { PBM_RESTORE } from './method.ts';
-import { unblockedReadsWarning } from './stages.ts';
 
 const SOURCE = {
   name: 'dump',
@@ -29,11 +28,4 @@ test('an unencrypted safety backup on a storage with a password needs an explici
     PBM_RESTORE.strategy(onDemand.scene(), { ...REQUEST, previousData: 'Backup' }, SOURCE),
   ).toMatchObject(accepted);
   expect(PBM_RESTORE.strategy(withDumps.scene(), REQUEST, SOURCE)).toMatchObject(accepted);
-});
-
-test('a restore says so if an agent of 0.7.0 cannot refuse reads', () => {
-  const f = new BackupFixture();
-  expect(unblockedReadsWarning(f.scene())).toBeNull();
-  f.features = [];
-  expect(unblockedReadsWarning(f.scene())).toContain('could read incomplete data');
 });

@@ -1,7 +1,6 @@
 /** What the stages of PBM's restores do. */
 import { MINUTE, SECOND } from '../../../../../base/units.ts';
 import type { ReplSetConfig } from '../../../../../protocol/facts.ts';
-import { lacks, upgradeAdvice } from '../../../../../protocol/features.ts';
 import { awaitsClone, inPhysicalRestore } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { configRowOf, initiated, type MemberView, stateOf } from '../../../core/interpret.ts';
@@ -56,13 +55,6 @@ const keepSettings = (input: PlannerInput, restore: ActiveRestore): State =>
   restore.touched || awaitsClone(input.state)
     ? input.state
     : withActive(input.state, keptSettings(input, restore));
-
-/** Warns of agents that cannot keep applications from reading incomplete data, or cannot admit them again. Null if all can. */
-export function unblockedReadsWarning({ all }: PlannerInput): string | null {
-  const outdated = all.find(({ facts }) => lacks(facts, 'blockReads'));
-  if (outdated === undefined) return null;
-  return `applications could read incomplete data during the restore, because ${upgradeAdvice(outdated.member.host, 'blockReads')}`;
-}
 
 export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
   verifyBackup: {
@@ -139,12 +131,6 @@ export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
     tasks: onEndpoint,
     impact: ({ namespaces }) =>
       `writes to all collections are rejected until the restore ends${namespaces.length > 0 ? ', and the users who can read a restored database lose all access' : ''}`,
-    enter: (input, { warnings = [] }) => {
-      const warning = unblockedReadsWarning(input);
-      return warning === null
-        ? input.state
-        : withActive(input.state, { warnings: [...new Set([...warnings, warning])] });
-    },
   },
   // PBM leaves collections that were created after the backup.
   dropData: {
