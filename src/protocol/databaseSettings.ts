@@ -51,6 +51,8 @@ export const databaseSettingsCommands = {
     incomplete: flag,
     /** The data is that of a running sharded cluster, so migrations and DDL commands resume, and the shards' indexes may differ. */
     resumes: flag.exactOptional(),
+    /** Asks for `hasTtls` in the result. */
+    findsTtls: flag.exactOptional(),
     /** For a router: the shards that it must list, each with some of these addresses and no other. */
     shards: list(listedShard).exactOptional(),
   },
@@ -65,6 +67,8 @@ export type RestoredSettings = {
 
 export type RestoreCheck = {
   readonly pending?: true;
+  /** Whether any collection of an application has a TTL. */
+  readonly hasTtls?: boolean;
   /** Any entry fails the restore. */
   readonly differences: readonly string[];
   readonly warnings: readonly string[];

@@ -71,6 +71,19 @@ export interface Contents {
   readonly ttlCollections: readonly string[];
 }
 
+const expires = (options: Document, indexes: readonly Fields[]): boolean =>
+  typeof options['expireAfterSeconds'] === 'number' ||
+  indexes.some((index) => index.has('expireAfterSeconds'));
+
+/** Whether any collection of an application has a TTL. Also works on a router. */
+export async function hasTtls(client: MongoClient): Promise<boolean> {
+  for await (const { db, name, type, options = {} } of applicationCatalog(client)) {
+    if (type === 'view' || name !== publicName(name)) continue;
+    if (expires(options, [...(await liveIndexes(client.db(db), { name })).values()])) return true;
+  }
+  return false;
+}
+
 /** Works on a primary, a secondary and a standalone. */
 export async function readContents(client: MongoClient): Promise<Contents> {
   const digests: Record<string, string> = {};
@@ -84,11 +97,7 @@ export async function readContents(client: MongoClient): Promise<Contents> {
     );
     const definition = [type, Object.fromEntries(set), indexes.map(indexText).sort()];
     digests[`${db}\t${name}`] = digest(normalised(definition));
-    if (
-      typeof options['expireAfterSeconds'] === 'number' ||
-      indexes.some((index) => index.has('expireAfterSeconds'))
-    )
-      ttlCollections.push(`${db}.${name}`);
+    if (expires(options, indexes)) ttlCollections.push(`${db}.${name}`);
   }
   for (const [namespace, ignored] of Object.entries(DOCUMENTS)) {
     const [db, collection] = splitNamespace(namespace);

@@ -265,6 +265,10 @@ export const pauseExpiryField = z
     'Keep the TTL monitor off, so that TTL indexes delete no restored documents until a ResumeExpiry operation.',
   );
 
+export const clonePauseField = pauseExpiryField.describe(
+  `${pauseExpiryField.description} This is the default for a clone of a backup or a time, but not of the latest data.`,
+);
+
 export const fallbackField = z
   .boolean()
   .optional()
@@ -292,7 +296,7 @@ export const dataSourceSchema = z
       .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
     pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
     oplogPosition: oplogPositionField,
-    pauseExpiry: pauseExpiryField,
+    pauseExpiry: clonePauseField,
     fallback: fallbackField,
     allowLessProtection: allowLessProtectionField,
   })

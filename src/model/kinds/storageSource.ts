@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { type DeepReadonly, labelText, nameText, someText, timestampText } from '../schema/fields.ts';
 import { valueAt } from '../schema/paths.ts';
 import { recoversOwnData } from './dataSource.ts';
-import { onePoint, oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
+import { clonePauseField, onePoint, oplogPositionField } from './mongodbParts.ts';
 import { allowLessProtectionField } from './protection.ts';
 
 export const storageSourceSchema = z
@@ -25,7 +25,7 @@ export const storageSourceSchema = z
       .describe('A name in status.contents of the storage. Defaults to the newest, with the oplog after it.'),
     pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
     oplogPosition: oplogPositionField,
-    pauseExpiry: pauseExpiryField,
+    pauseExpiry: clonePauseField,
     allowLessProtection: allowLessProtectionField,
   })
   .check(onePoint);

@@ -102,9 +102,12 @@ export async function withRestoreTarget(
     return document;
   const source = { namespace: textAt(request, 'namespace') ?? key.namespace, name };
   const stored = mapAt(current?.spec, 'dataSource');
+  const isLatest = (request['pointInTime'] ?? request['oplogPosition']) == null;
+  // Only a clone of an earlier time pauses expiry by default. A clone from before that default has no such field.
+  const expires = isLatest && (stored['database'] !== name || stored['pauseExpiry'] === false);
   const dataSource = await complete(
     'spec.dataSource.database',
-    request,
+    { ...(expires && { pauseExpiry: false }), ...request },
     stored['database'] === name ? stored : {},
     source,
   );

@@ -28,6 +28,7 @@ import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
 import { plannedSettingsNotes, type SettingsInput } from '../../mongodb/plan/protection/restore/settings.ts';
 import { PREPARING } from '../../mongodb/plan/protection/restore/snapshots/preparation.ts';
 import { keptFor, withRestore } from '../../mongodb/plan/protection/restore/state.ts';
+import { withDefaultPause } from '../../mongodb/plan/protection/restore/ttlExpiry.ts';
 import type { RestoreProblem, RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
 import { undoRefusal } from '../../mongodb/plan/protection/restore/undoRefusal.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -212,7 +213,7 @@ export async function restoreSettingsWarnings(
     restore: Restore['spec'],
     path: string,
   ): Promise<readonly Warning[]> => {
-    const request = await requestOf(deps, key, restore);
+    const request = withDefaultPause(input, await requestOf(deps, key, restore));
     const { source, namespaces } = request;
     if (source === null || 'unavailable' in source) return [];
     // A collection that is restored under another name has no TTL.

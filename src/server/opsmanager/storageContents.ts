@@ -139,7 +139,8 @@ export async function resolveDataSource(
   const { backup, pointInTime, oplogPosition } = chosen.value;
   audit.changed = (await importBackup(deps.store, backup.listed)) !== null;
   audit.target = `Backup/${backup.name}`;
-  const { pauseExpiry, allowLessProtection } = wanted;
+  const isLatest = (wanted.backup ?? wanted.pointInTime ?? wanted.oplogPosition) === undefined;
+  const { pauseExpiry = isLatest ? false : undefined, allowLessProtection } = wanted;
   return {
     dataSource: { backup: backup.name, pointInTime, oplogPosition, pauseExpiry, allowLessProtection },
   };

@@ -414,6 +414,7 @@ function WhereDatabase({ database, form, set }: StepProps): ReactNode {
   const { name } = database.metadata;
   const { edit } = useRights(database);
   const isBackupsOnly = isBackupsOnlySpec(database.spec);
+  const isEarlierClone = form.where === 'clone' && form.moment.kind !== 'latest';
   return (
     <>
       <div className="choices">
@@ -456,7 +457,8 @@ function WhereDatabase({ database, form, set }: StepProps): ReactNode {
       <Checkbox
         label="Pause expiry"
         description="TTL indexes delete no documents until you choose Resume expiry under Actions."
-        checked={form.pausesExpiry}
+        checked={form.pausesExpiry || isEarlierClone}
+        disabled={isEarlierClone}
         onChange={({ target }) => set({ pausesExpiry: target.checked })}
       />
     </>
@@ -493,7 +495,10 @@ function Finish({ database, form, source }: DatabaseProps & { form: Answers; sou
     } else if (where === 'inPlace') {
       setJob({ title: `Restore ${namespace}/${name}`, kind: 'Restore', spec: inPlace });
     } else {
-      const spec = cloneSpecOf(database, backup, whole);
+      const spec = cloneSpecOf(database, backup, {
+        ...(form.moment.kind === 'latest' && { pauseExpiry: false }),
+        ...whole,
+      });
       navigate('/new', {
         state: { clone: documentOf('MongoDB', { name: cloneName(form, name), namespace }, spec) },
       });

@@ -17,12 +17,15 @@ let db: Database;
 const sessions = (of: Database): Promise<number> =>
   of.withClient((client) => client.db('shop').collection('sessions').countDocuments(), 'databaseAdmin');
 
+const monitors = async (of: Database): Promise<unknown[]> =>
+  (await of.commandOnEach({ getParameter: 1, ttlMonitorEnabled: 1 })).map(
+    (each) => each['ttlMonitorEnabled'],
+  );
+
 async function expectPaused(of: Database): Promise<void> {
   await of.ready();
   await setTimeout(OBSERVE_MILLIS);
-  expect(await of.command({ getParameter: 1, ttlMonitorEnabled: 1 })).toMatchObject({
-    ttlMonitorEnabled: false,
-  });
+  expect(await monitors(of)).not.toContain(true);
   expect(await sessions(of)).toBe(2);
   expect(await of.status()).toMatchObject({
     expiryPaused: true,
@@ -48,6 +51,7 @@ beforeAll(async () => {
     maintenance: { interruption: 'Allowed' },
     backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
+  await stack.run('backup', 'create', 'orders', '--name', 'without-ttl', '--type', 'snapshot');
   await db.command({ setParameter: 1, ttlMonitorEnabled: false });
   await db.withClient(async (client) => {
     const collection = client.db('shop').collection('sessions');
@@ -95,8 +99,30 @@ test('the documents of a logical backup stay, also after a restart', async () =>
   await resume(db);
 });
 
-test('a clone pauses expiry on its running members', async () => {
-  const copy = await clone(stack, 'copy', { ...SPEC, dataSource: { backup: 'logical', pauseExpiry: true } });
-  await expectPaused(copy);
-  await resume(copy);
+test.each(['logical', 'snapshot'])(
+  'a clone of the %s backup pauses expiry by default, also on a new member and after a restart',
+  async (backup) => {
+    const spec = { ...SPEC, maintenance: { interruption: 'Allowed' }, dataSource: { backup } };
+    const copy = await clone(stack, `${backup}-copy`, spec);
+    await expectPaused(copy);
+    if (backup === 'snapshot') {
+      await copy.change({ members: 2 });
+      await stack.run('restart', copy.name);
+      await expectPaused(copy);
+    }
+    await resume(copy);
+    await stack.run('delete', 'mongodb', copy.name, '--yes');
+  },
+);
+
+test('a clone of the latest data expires documents, and so does one of an earlier time that had no TTL', async () => {
+  const cloned = async (name: string, dataSource: object): Promise<void> => {
+    const copy = await clone(stack, name, { ...SPEC, dataSource });
+    await expect.poll(() => monitors(copy), { timeout: stack.patience }).toEqual([true]);
+    expect(await copy.ready()).not.toHaveProperty('expiryPaused');
+    await stack.run('delete', 'mongodb', name, '--yes');
+  };
+  await stack.run('backup', 'create', 'orders', '--name', 'newest', '--type', 'snapshot');
+  await cloned('latest', { database: 'orders' });
+  await cloned('plain', { backup: 'without-ttl' });
 });

@@ -156,6 +156,12 @@ export const ALLOWED: readonly Allowed[] = [
     when: bothExist,
   },
   {
+    reason: 'a clone of an earlier time pauses expiry until it is resumed; its TTLs are compared',
+    keys: /^\w+-\d+ (parameter |option setParameter\.)ttlMonitorEnabled$/,
+    after: ['clone'],
+    when: (_, found) => String(found).includes('false'),
+  },
+  {
     reason: 'with the default timers, the server takes up to five minutes to create the sessions collection',
     keys: /^\w+ config\.((collections|chunks) document config\.)?system\.sessions /,
     after: ['derived'],

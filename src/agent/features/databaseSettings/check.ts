@@ -9,6 +9,7 @@ import {
   differingKeys,
   readClusterDocuments,
 } from '../../../backup/settings/cluster.ts';
+import { hasTtls } from '../../../backup/settings/contents.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { codeOf, timeLimit } from '../../../driver/command.ts';
 import type { ListedShard, RestoreCheck } from '../../../protocol/databaseSettings.ts';
@@ -176,7 +177,11 @@ async function check(client: MongoClient, role: MemberRole, command: Command): P
   const result = await (role === 'router'
     ? checkMetadata(client, command)
     : checkWrite(client, role, command));
-  return { ...result, differences: [...differences, ...result.differences] };
+  return {
+    ...result,
+    differences: [...differences, ...result.differences],
+    ...(command.findsTtls && { hasTtls: await hasTtls(client) }),
+  };
 }
 
 /** Runs the checks of a restore. The check of a large cluster's metadata outlasts a command, so a repeated command joins it. */

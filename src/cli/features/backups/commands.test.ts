@@ -102,7 +102,7 @@ test.each([
   await run('restore create orders --time latest --name last --yes --no-wait');
   expect((await stored('Restore', 'last'))?.spec).toMatchObject(expected);
   expect(await run('restore clone orders copy --time latest --no-wait')).toMatchObject({ code: 0, err: '' });
-  expect((await stored('MongoDB', 'copy'))?.spec.dataSource).toEqual(expected);
+  expect((await stored('MongoDB', 'copy'))?.spec.dataSource).toEqual({ ...expected, pauseExpiry: false });
   expect((await run('restore clone orders early --backup good --no-wait')).err).toContain(
     `clone with --backup ${expected.backup} --time latest`,
   );
@@ -130,7 +130,11 @@ test("--time latest waits for a deleted database's last writes, and names a way 
   };
   expect(await runWith(1_000)).toMatchObject({ code: 4, err: expect.stringContaining('--position 3600:1') });
   await runWith(3);
-  expect(JSON.parse(`${sent}`).spec.dataSource).toEqual({ backup: 'good', oplogPosition: '3602:7' });
+  expect(JSON.parse(`${sent}`).spec.dataSource).toEqual({
+    backup: 'good',
+    oplogPosition: '3602:7',
+    pauseExpiry: false,
+  });
 });
 
 test('a clone waits for an upload as long as it makes progress, and for no later write', async () => {

@@ -314,7 +314,7 @@ export async function clone(context: Context, options: Options, source: string, 
   const dataSource = {
     backup: backup.name,
     ...target,
-    pauseExpiry: options['pauseExpiry'],
+    pauseExpiry: options['pauseExpiry'] ?? (wantsLatest(options) ? false : undefined),
     allowLessProtection: options['allowLessProtection'],
     ...fallbackOf(options),
   };

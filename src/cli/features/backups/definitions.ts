@@ -204,6 +204,7 @@ export function restoreCommands(program: CliCommand): void {
     .addOption(time())
     .addOption(position())
     .addOption(pauseExpiry())
+    .option('--no-pause-expiry', 'let TTL indexes delete documents, although the clone is of an earlier time')
     .addOption(allowLessProtection())
     .option(
       '--members <number>',

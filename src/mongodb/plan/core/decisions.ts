@@ -248,7 +248,7 @@ export interface StepResult {
   readonly userCreated?: boolean;
   readonly restore?: Pick<
     ActiveRestore,
-    'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'warnings' | 'damage'
+    'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'hasTtls' | 'warnings' | 'damage'
   >;
   /** findOwnData: absent if the storage has none. */
   readonly dataSource?: DataSource;

@@ -127,7 +127,7 @@ export async function recover(
   const dataSource = {
     backup,
     ...latestTargetOf(source.backup),
-    pauseExpiry: request.pauseExpiry,
+    pauseExpiry: request.pauseExpiry ?? false,
     allowLessProtection,
   };
   const spec = { ...mapAt(document, 'spec'), dataSource };

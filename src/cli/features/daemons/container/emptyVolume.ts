@@ -164,7 +164,7 @@ async function findSource(
   terminal.out(
     `restoring ${name} as of ${formatMoment(reachOf(source.backup))}, from backup ${backup} in ${source.backup.status.destination}`,
   );
-  return { ...source, dataSource: { backup, ...latestTargetOf(source.backup) } };
+  return { ...source, dataSource: { backup, ...latestTargetOf(source.backup), pauseExpiry: false } };
 }
 
 /** Tries until the storage answers. No limit applies, because only the user can decide to go without its data. */

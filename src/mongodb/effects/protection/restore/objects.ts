@@ -91,7 +91,7 @@ export function restoreRequest(
     time: point === undefined ? null : Math.floor(point.time / SECOND) * SECOND,
     namespaces: spec.namespaces,
     ...(spec.undo === undefined ? {} : { undo: spec.undo }),
-    ...(spec.pauseExpiry && { pauseExpiry: true }),
+    ...definedFields({ pauseExpiry: spec.pauseExpiry }),
     ...(spec.skipChecks && { skipChecks: true }),
     ...(spec.previousData && { previousData: spec.previousData }),
     ...(storage && {

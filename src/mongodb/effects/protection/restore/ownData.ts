@@ -52,7 +52,7 @@ async function findOnCopies(work: Work, storage: string, cause: string): Promise
 export async function findOwnData(work: Work, { chosen }: StepOf<'findOwnData'>): Promise<Effect> {
   const { ownData } = work.desired;
   check(ownData !== undefined && work.findOwnData !== undefined, 'restore', 'no storage can be searched');
-  const { storage, pauseExpiry, fallback } = ownData;
+  const { storage, pauseExpiry = false, fallback } = ownData;
   const failures = retryOf(work.state, 'findOwnData', 'cluster')?.failures ?? 0;
   try {
     const found = await work.findOwnData(work, storage, chosen).catch(async (error: unknown) => {
@@ -64,7 +64,7 @@ export async function findOwnData(work: Work, { chosen }: StepOf<'findOwnData'>)
     });
     const dataSource = found && {
       ...found,
-      ...(pauseExpiry && { pauseExpiry }),
+      pauseExpiry,
       ...(fallback === false && { fallback }),
     };
     return done({ searchedStorage: storage, ...(dataSource && { dataSource }) });

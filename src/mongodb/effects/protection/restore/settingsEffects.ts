@@ -25,7 +25,12 @@ import { CHECK_FAILED, inputOf, setUsers } from './stage.ts';
 
 const texts = z.array(z.string());
 const restoredSettings = z.object({ cluster: z.record(z.string(), z.string()), warnings: texts });
-const restoreCheck = z.object({ pending: z.boolean().optional(), differences: texts, warnings: texts });
+const restoreCheck = z.object({
+  pending: z.boolean().optional(),
+  differences: texts,
+  warnings: texts,
+  hasTtls: z.boolean().exactOptional(),
+});
 
 /** A router does not accept the keyfile's login. */
 const runOn = (
@@ -106,12 +111,13 @@ export async function checkResult(work: Work, via: string, restore: ActiveRestor
     incomplete: role !== 'router' && isIncomplete(input, restore, replicaSet),
     ...(role !== 'router' && namespaces.length === 0 && { config: wantedConfig(input, restore, replicaSet) }),
     ...((role === 'router' || role === 'replicaSet') && cluster && { cluster }),
+    ...((role === 'router' || role === 'replicaSet') && restore.pausesByDefault && { findsTtls: true }),
     ...(role === 'shardServer' && writeConcern && { writeConcern }),
   });
   if (reply.kind !== 'done') return { outcome: outcomeOf(reply) };
-  const { pending, differences, warnings } = restoreCheck.parse(reply.result);
+  const { pending, differences, ...found } = restoreCheck.parse(reply.result);
   if (pending) return failed('CheckInProgress', `${via} is still checking`);
-  if (differences.length === 0) return done({ restore: { warnings } });
+  if (differences.length === 0) return done({ restore: found });
   return failed(
     CHECK_FAILED,
     `${differences.join('; ')} (--skip-checks or spec.skipChecks accepts such a result)`,

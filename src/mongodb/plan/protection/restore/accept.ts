@@ -10,6 +10,7 @@ import { collationProblems, restoreProblems } from './checks.ts';
 import { safetySource, safetyType, setWithoutCopy } from './kept.ts';
 import { methodRestoreObstacle, restoreMethodOf } from './methods.ts';
 import { keptFor } from './state.ts';
+import { withDefaultPause } from './ttlExpiry.ts';
 import type { AcceptedRestore, RestoreProblem, RestoreRequest } from './types.ts';
 import { noPreviousData } from './undoRefusal.ts';
 
@@ -23,7 +24,7 @@ export function acceptRestore(
   if (staysWithOwner(input)) return err([{ field: 'backup', message: notInPlace(input) }]);
   const adopting = adoptionObstacle(input.state, input.desired) ?? methodRestoreObstacle(input);
   if (adopting !== null) return err([{ field: 'backup', message: adopting }]);
-  const resolved = resolveUndo(input, request);
+  const resolved = withDefaultPause(input, resolveUndo(input, request));
   const { source } = resolved;
   const problems = [
     ...restoreProblems(resolved, input.desired, input.state),

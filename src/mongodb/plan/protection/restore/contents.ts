@@ -12,9 +12,12 @@ import { isContinuous } from '../backup/state.ts';
 import { awaitsResume, isUnreachable } from './members.ts';
 import { continuationObstacle } from './origin.ts';
 import { formatTime, selects } from './source.ts';
-import type { AcceptedRestore } from './types.ts';
+import type { AcceptedRestore, ActiveRestore } from './types.ts';
 
-type Request = Pick<AcceptedRestore, 'source' | 'time' | 'namespaces' | 'pauseExpiry' | 'undo'>;
+type Request = Pick<
+  ActiveRestore,
+  'source' | 'time' | 'namespaces' | 'pauseExpiry' | 'pausesByDefault' | 'hasTtls' | 'undo'
+>;
 
 const SHOWN = 10;
 
@@ -26,11 +29,12 @@ function listed(names: readonly string[], unlisted: boolean): string {
 
 function ttlNotes(
   state: State,
-  { source, time, namespaces, pauseExpiry }: Request,
+  { source, time, namespaces, pauseExpiry, pausesByDefault, hasTtls }: Request,
   planned: boolean,
 ): readonly string[] {
   const { ttlCollections = [], ttlCollectionCount = 0 } = source?.settings ?? {};
   const names = ttlCollections.filter((name) => selects(namespaces, name));
+  if (hasTtls === false || (planned && pausesByDefault && names.length === 0)) return [];
   // The oplog may create TTL indexes before the target time.
   const collections = listed(names, ttlCollectionCount > ttlCollections.length || time !== null);
   if (pauseExpiry || state.restore?.expiry?.paused)

@@ -165,7 +165,8 @@ export function finish(before: State, restore: ActiveRestore, outcome: RestoreOu
   });
   const own = unwanted ? undefined : keptBy(state, uid);
   const notes = succeeded ? [...undoNotes(state, restore, own, until), ...contentNotes(state, restore)] : [];
-  const unpauses = state.restore?.expiry?.by === uid && (!touched || outcome.rolledBack);
+  const unpauses =
+    state.restore?.expiry?.by === uid && (!touched || outcome.rolledBack || restore.hasTtls === false);
   const retries = state.retries.filter(({ action }) => action !== restore.stage);
   const next = withRestore(
     {

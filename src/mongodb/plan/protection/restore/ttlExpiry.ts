@@ -1,7 +1,7 @@
 /** Keeps the TTL monitor off from a restore with `pauseExpiry` until a ResumeExpiry operation, and during a migration. */
 
 import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
-import { expiryGoal } from '../../core/activity/restore.ts';
+import { awaitsClone, expiryGoal } from '../../core/activity/restore.ts';
 import { type MemberView, stateOf } from '../../core/interpret.ts';
 import { ended, type OperationRule, RUNNING } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
@@ -9,8 +9,22 @@ import { act, backingOff, type Planner, type PlannerInput, verdict } from '../..
 import { type ProblemDraft, problem } from '../../core/problems.ts';
 import type { State } from '../../core/types.ts';
 import { withExpiry, withRestore } from './state.ts';
+import type { RestoreRequest } from './types.ts';
 
 type Input = Pick<PlannerInput, 'state' | 'desired' | 'all'>;
+
+/**
+ * A clone is made to show its source's earlier data, which TTLs would delete within a minute, so it pauses expiry by default.
+ * Whatever chooses the latest data for a new database sets `pauseExpiry: false`, because that database may be meant to serve.
+ */
+export function withDefaultPause<R extends RestoreRequest>(
+  { state, desired }: Pick<Input, 'state' | 'desired'>,
+  request: R,
+): R {
+  const source = awaitsClone(state) ? (state.restore?.dataSource ?? desired.clone) : undefined;
+  if (!source || request.pauseExpiry !== undefined || source.pauseExpiry === false) return request;
+  return { ...request, pauseExpiry: true, ...(!source.pauseExpiry && { pausesByDefault: true }) };
+}
 
 /** Pauses expiry when a restore begins, and follows a decision of the members that the state has lost. */
 export function trackExpiry({ state, all, now }: PlannerInput): State {

@@ -98,6 +98,8 @@ export interface RestoreRequest {
   readonly sourceStorage?: { readonly readOnly: boolean; readonly encrypted: boolean };
   readonly skipChecks?: boolean;
   readonly pauseExpiry?: boolean;
+  /** `pauseExpiry` is the default of a clone, so the pause ends by itself if the restored data has no TTL. */
+  readonly pausesByDefault?: true;
   readonly createdAt?: Millis;
   readonly startWithinMillis?: Millis;
 }
@@ -283,6 +285,8 @@ export interface ActiveRestore extends AcceptedRestore, StoredName {
   readonly clusterSettings?: ClusterSettings | undefined;
   /** The settings that `restoreSettings` has given the database. */
   readonly restoredSettings?: ClusterSettings | undefined;
+  /** Whether the restored data has a TTL. Absent if that was not checked. */
+  readonly hasTtls?: boolean;
   /** Why the check of a snapshot failed after applications could write to its data, so that it is not rolled back. */
   readonly unverified?: string;
   /** The indexes that a shard was still building at the target time. Other shards may have finished them. */

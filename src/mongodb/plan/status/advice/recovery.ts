@@ -227,12 +227,12 @@ function otherSources({ state, desired }: PlannerInput): readonly Remedy[] {
   const source = awaitsClone(state) ? (desired.clone ?? state.restore?.dataSource) : undefined;
   if (source === undefined)
     return [manual('restore a backup of another database, or one imported from its storage')];
-  const { backup, namespace = desired.namespace, pointInTime, oplogPosition, pauseExpiry } = source;
+  const { backup, namespace = desired.namespace, pointInTime, oplogPosition } = source;
   const correct = manual(
     'correct the cause, or clone an earlier time or another backup; after a change of the spec, the storage or its Secrets, Belay restores spec.dataSource again',
   );
-  // The remedy's command has no options for these.
-  if (namespace !== desired.namespace || pauseExpiry) return [correct];
+  // The remedy's command has no option for this.
+  if (namespace !== desired.namespace) return [correct];
   const restore: Remedy = {
     action: 'RestoreBackup',
     backup,
