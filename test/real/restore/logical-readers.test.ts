@@ -1,5 +1,6 @@
 /** During a logical restore, an application that counts in a loop gets all of the old data, an error, or all of the restored data. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -65,18 +66,44 @@ async function readDuring(
   return seen;
 }
 
+/** The user that an oplog entry writes, or else the namespace of its first operation. */
+function writtenBy(entry: Document): string {
+  const { ns, o, o2 } = entry['o'].applyOps?.[0] ?? entry;
+  return ns === 'admin.system.users' ? (o._id ?? o2._id) : ns;
+}
+
 test('a full restore to a time admits the application only after the oplog has been replayed', async () => {
+  const manage = (command: Document): Promise<unknown> =>
+    db.withClient((client) => client.db('admin').command(command), 'userAdmin');
+  await manage({ createRole: 'gone', privileges: [], roles: [] });
+  await manage({ createUser: 'late', pwd: 'first', roles: ['readAnyDatabase', 'gone'] });
   await insert(db, 'shop.orders', range(2 * SIZE).slice(SIZE));
+  await manage({ updateUser: 'late', pwd: 'second' });
+  await manage({ dropRole: 'gone' });
+  const late = await readAdmin(db, 'system.users', { user: 'late' });
   const time = Math.ceil(Date.now() / 1000 + 1) * 1000;
   await sleep(time + 1000 - Date.now());
   await insert(db, 'shop.orders', [-1]);
   await new Backups(db).until('first', ({ restorableUntil = '' }) => Date.parse(restorableUntil) > time);
   const spec = { backup: 'first', pointInTime: new Date(time).toISOString() };
-  expect(await readDuring(db, 2 * SIZE, () => restore(db, 'full', spec))).toEqual([
-    2 * SIZE + 1,
-    'error',
-    2 * SIZE,
-  ]);
+  const states = [2 * SIZE + 1, 'error', 2 * SIZE];
+  const readAsAdmin = async (): Promise<void> => {
+    const seen = await readDuring(db, 2 * SIZE, () => restore(db, 'full', spec), ['databaseAdmin', 'shop']);
+    // Its password is set again after the restore.
+    expect([...new Set(seen)]).toEqual(states);
+  };
+  expect(await readDuring(db, 2 * SIZE, readAsAdmin)).toEqual(states);
+  expect(await readAdmin(db, 'system.users', { user: 'late' })).toEqual(late);
+  // A reader can miss a short moment, but the oplog has every write in order.
+  const writes = await db.withClient(
+    (client) => client.db('local').collection('oplog.rs').find().map(writtenBy).toArray(),
+    'backup',
+  );
+  const lastOrder = writes.lastIndexOf('shop.orders');
+  expect(lastOrder).toBeGreaterThan(0);
+  for (const user of ['admin.late', 'admin.app', 'admin.databaseAdmin'])
+    expect(writes.indexOf(user), user).toBeGreaterThan(lastOrder);
+  expect(await readAdmin(db, 'pbmRUsers')).toEqual([]);
   expect(JSON.stringify(await readAdmin(db, 'system.users'))).not.toMatch(/restrictions/i);
 });
 

@@ -74,8 +74,8 @@ export const ALLOWED: readonly Allowed[] = [
     when: bothExist,
   },
   {
-    reason: 'PBM does not replace the user that it is logged in as',
-    keys: /^\w+ admin\.system\.users document admin\.backup userId$/,
+    reason: 'a logical restore does not replace the users that Belay and PBM are logged in as',
+    keys: /^\w+ admin\.system\.users document admin\.(backup|clusterAdmin|clusterMonitor|userAdmin) userId$/,
     after: ['logical'],
     when: bothExist,
   },

@@ -10,7 +10,7 @@ import { idOf, looseKey } from '../../../collections/oplog/documentId.ts';
 import { INDEX_COMMANDS, type Operation, operationOf } from '../../../collections/oplog/operation.ts';
 import { RawDocument } from '../../../collections/rawDocument.ts';
 import type { Catalog, Collection } from './catalog.ts';
-import { DeferredWrites, splitEntry } from './limits.ts';
+import { DeferredWrites, isAccounts, splitEntry } from './limits.ts';
 import { SettingsChanges, writesBalancerSettings } from './settingsChanges.ts';
 import { SupersededUpdates } from './superseded.ts';
 
@@ -89,8 +89,10 @@ export class Corrections {
   readonly #vacated = new Map<string, string>();
 
   readonly #sharded: boolean;
+  readonly #stagesAccounts: boolean;
 
-  constructor(catalog: Catalog, sharded: boolean) {
+  constructor(catalog: Catalog, sharded: boolean, stagesAccounts = false) {
+    this.#stagesAccounts = stagesAccounts;
     this.#sharded = sharded;
     this.catalog = catalog;
   }
@@ -135,8 +137,12 @@ export class Corrections {
       entry.document('o').has('diff')
     )
       return [];
-    // PBM removes these UUIDs itself, except inside a transaction such as that of dropRole.
-    if (db === 'admin' && (name === 'system.users' || name === 'system.roles')) return [entry.without('ui')];
+    if (db === 'admin' && isAccounts(name)) {
+      // PBM removes these UUIDs itself, except inside a transaction such as that of dropRole.
+      if (!this.#stagesAccounts || op === 'c' || op === 'n') return [entry.without('ui')];
+      this.deferred.addAccount(entry, name);
+      return [];
+    }
     if (op === 'n' || command === 'dropDatabase' || !isApplicationDatabase(db)) return [entry];
     // Views and time series collections get new UUIDs in a restore. PBM creates system.views when it needs it.
     if (name === 'system.views') return command === 'create' ? [] : [entry.without('ui')];

@@ -26,6 +26,8 @@ export interface RestoreTarget {
   readonly meta: BackupMetadata;
   readonly time?: Millis | undefined;
   readonly namespaces?: readonly string[] | undefined;
+  /** The writes to users and roles are deferred, because they are put in place only after PBM's replay. */
+  readonly stagesAccounts?: boolean;
 }
 
 /** The result would not equal the source. */
@@ -177,7 +179,8 @@ export async function* correctedEntries(
   refuseUnsupportedOptions(target, specifications ?? []);
   const omitted = omittedOptions(manifest, set);
   const corrections =
-    specifications && new Corrections(new Catalog(specifications, omitted), meta.replsets.length > 1);
+    specifications &&
+    new Corrections(new Catalog(specifications, omitted), meta.replsets.length > 1, target.stagesAccounts);
   const { chain, ambiguous } = await filesToReplay(files, target, set);
   const backupEnd = meta.last_write_ts.toBigInt();
   const own = chain.filter(({ key }) => key.startsWith(`${meta.name}/`));

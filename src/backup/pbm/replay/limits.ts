@@ -120,8 +120,14 @@ export function splitEntry(entry: RawDocument): readonly RawDocument[] {
   return [...parts, entry.with('o', body.with('applyOps', batch))];
 }
 
+/** The collections of `admin` into which PBM loads a backup's users and roles. */
+export const STAGED_ACCOUNTS = { 'system.users': 'pbmRUsers', 'system.roles': 'pbmRRoles' } as const;
+
+export const isAccounts = (name: string): name is keyof typeof STAGED_ACCOUNTS =>
+  Object.hasOwn(STAGED_ACCOUNTS, name);
+
 export interface DeferredWrite {
-  /** The UUID of the written collection. */
+  /** The UUID of the written collection, or its name in `STAGED_ACCOUNTS`. */
   readonly uuid: string;
   readonly write: RawDocument;
 }
@@ -142,6 +148,12 @@ export class DeferredWrites {
     else if (!known?.has(key)) return false;
     this.#current.push({ uuid, write });
     return true;
+  }
+
+  /** Defers a write to a user or a role. */
+  addAccount(write: RawDocument, collection: keyof typeof STAGED_ACCOUNTS): void {
+    this.documents.set(collection, new Set());
+    this.#current.push({ uuid: collection, write });
   }
 
   /** Ends a top-level entry, and returns the deferred writes that take effect with it. */

@@ -37,6 +37,7 @@ import { aliasOf } from './collections.ts';
 import { type JobContext, retryBriefly } from './context.ts';
 import { applyDeferredWrites, repairCatalog } from './repair.ts';
 import { completeRestore, withholdWriteConcern } from './settings.ts';
+import { admitStagedAccounts, dropStaging, EVERYTHING_SELECTED, emptyStaging } from './stagedAccounts.ts';
 import { runTransfer } from './transfer.ts';
 
 type RestoreJob = Extract<TransferJob, { kind: 'restore' }>;
@@ -66,10 +67,13 @@ export async function runCheckedRestore(context: JobContext, job: RestoreJob): P
     const { time: _, ...untimed } = job;
     const transfer = {
       ...(context.entry().corrected ? untimed : job),
-      backup: usesCopy(context) ? aliasOf(job.backup) : job.backup,
+      backup: usesAlias(context) ? aliasOf(job.backup) : job.backup,
       orderedInserts: inspection !== undefined && hasCappedData(inspection),
     };
-    const result = await withLoginsDisabled(context, job, () => runTransfer(context, transfer));
+    const restore = (): Promise<JobResult> => runTransfer(context, transfer);
+    const result = await (context.entry().stagesAccounts
+      ? restore()
+      : withLoginsDisabled(context, job, restore));
     if (result.state === 'failed')
       return { ...withPbmCause(result), ...(await diagnose(context, job, result.message)) };
     return result.state === 'succeeded' && !job.skipChecks ? await repair(context, job, inspection) : result;
@@ -110,18 +114,27 @@ async function diagnose(
 
 const usesCopy = ({ entry }: JobContext): boolean => Boolean(entry().corrected || entry().joined);
 
+const usesAlias = (context: JobContext): boolean =>
+  usesCopy(context) || context.entry().stagesAccounts === true;
+
+/** The accounts are staged only in a replica set, so the job's own member knows the primary. */
+const onOwnPrimary = (context: JobContext, work: (client: MongoClient) => Promise<void>): Promise<void> =>
+  retrying(context, () => work(context.cluster.primary()));
+
 const retrying = <T>(context: JobContext, work: () => Promise<T>): Promise<T> =>
   retryBriefly(context, work, (error) => !isRefusal(error));
 
 const inspect = (
   context: JobContext,
-  { backup, time, namespaces, skipChecks }: RestoreJob,
+  { backup, time, namespaces, skipChecks, admittedUsers }: RestoreJob,
 ): Promise<Inspection> =>
   retrying(context, () =>
     context.access.withStorage(async (files) => {
       context.progress('reading the oplog');
       const meta = await requireMetadata(files, backup);
-      const target = { meta, time, namespaces };
+      const { sentAfter, stagesAccounts = false } = context.entry();
+      const mayStage = sentAfter === undefined ? admittedUsers !== undefined : stagesAccounts;
+      const target = { meta, time, namespaces, stagesAccounts: mayStage };
       const sets = new Map<string, InspectedSet>();
       for (const { name } of skipChecks ? [] : meta.replsets) {
         const sample = new OplogSample((db, collection) => isSelected(target, db, collection));
@@ -142,6 +155,10 @@ const hasCappedData = ({ target, sets }: Inspection): boolean =>
 async function prepare(context: JobContext, { target, sets }: Inspection, directory: string): Promise<void> {
   const { name, replsets } = target.meta;
   const needed = [...sets.values()].some((set) => set.corrections.needed);
+  // Without a catalog or with skipped checks, the oplog is not corrected, so PBM would replay the changes of users.
+  const stagesAccounts = target.stagesAccounts === true && sets.size === replsets.length;
+  context.save({ stagesAccounts });
+  if (stagesAccounts) await onOwnPrimary(context, emptyStaging);
   await retrying(context, () =>
     context.access.withStorage(async (files) => {
       for (const set of sets.keys()) await repairDumpIndex(files, name, set);
@@ -156,13 +173,16 @@ async function prepare(context: JobContext, { target, sets }: Inspection, direct
         replsets.map(async ({ name: set }) => ({ set, chain: await ownOplogFiles(files, name, set) })),
       );
       context.save({ corrected, joined: !corrected && own.some(({ chain }) => chain.length > 1) });
-      if (!usesCopy(context)) return;
-      context.progress(`writing a ${corrected ? 'corrected ' : ''}copy of the oplog`);
-      for (const { set, chain } of own) {
+      for (const { set, chain } of usesCopy(context) ? own : []) {
+        context.progress(`writing a ${corrected ? 'corrected ' : ''}copy of the oplog`);
         const entries = corrected ? correctedEntries(files, target, set) : joined(files, chain);
         await writeCopy(files, `${directory}${set}/`, entries);
       }
-      await context.collections.addAlias(name, directory, endOf(corrected ? target : { meta: target.meta }));
+      if (usesAlias(context))
+        await context.collections.addAlias(name, endOf(corrected ? target : { meta: target.meta }), {
+          ...(usesCopy(context) && { directory }),
+          ...(stagesAccounts && { namespaces: EVERYTHING_SELECTED }),
+        });
     }),
   ).catch((error: unknown) => {
     if (isRefusal(error)) throw error;
@@ -178,7 +198,7 @@ async function cleanUp(
   { backup, skipChecks, namespaces }: RestoreJob,
   directory: string,
 ): Promise<void> {
-  if (usesCopy(context)) await context.collections.removeAliases();
+  if (usesAlias(context)) await context.collections.removeAliases();
   await context.access.withStorage(async (files) => {
     if (usesCopy(context)) await removeCopy(files, directory);
     if (!skipChecks && !namespaces?.length)
@@ -193,6 +213,14 @@ async function checkDocuments(client: MongoClient, { corrections, sample }: Insp
       `${difference}; PBM did not replay the oplog correctly, so restore with another release of PBM`,
       UNRELATED,
     );
+}
+
+async function admitAccounts(context: JobContext, job: RestoreJob): Promise<void> {
+  const { admittedUsers = [], replacedPasswords } = job;
+  if (!context.entry().accountsAdmitted)
+    await onOwnPrimary(context, (client) => admitStagedAccounts(client, admittedUsers, replacedPasswords));
+  context.save({ accountsAdmitted: true });
+  await onOwnPrimary(context, dropStaging);
 }
 
 /** Never throws, because PBM has ended and the outcome is known. */
@@ -222,7 +250,8 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
       context.save({ documentsChecked: true });
     }
     // The users are compared next. Without these checks, the end of the write block admits them.
-    if (job.admittedUsers) await onEachPrimary(returnLogins);
+    if (context.entry().stagesAccounts) await admitAccounts(context, job);
+    else if (job.admittedUsers) await onEachPrimary(returnLogins);
     const restored = [...sets].map(
       ([name, { corrections }]) =>
         [name, { name: targets.get(name) ?? name, changes: corrections.settings }] as const,
@@ -246,8 +275,8 @@ export const checkFailure = (error: unknown): string =>
 const SWEEP_INTERVAL: Millis = 20;
 
 /**
- * PBM loads the backup's users into `pbmRUsers` with the data, copies them to `system.users` afterwards, and then replays their
- * changes. It has no option to leave them out, so they would have replaced passwords, and could read during the replay.
+ * For a restore whose accounts cannot be staged. PBM loads the backup's users into `pbmRUsers` with the data, copies them to
+ * `system.users` afterwards, and then replays their changes. They would have replaced passwords, and could read during the replay.
  */
 async function withLoginsDisabled<T>(
   { access, collections, signal }: JobContext,

@@ -151,16 +151,26 @@ export class PbmCollections {
     return storageFromConfig(config.storage);
   }
 
-  /** Registers the backup under its alias, with the oplog in `directory`, which PBM then replays up to `end`. */
-  async addAlias(name: string, directory: string, end: bigint): Promise<void> {
+  /** Registers the backup under its alias, whose oplog PBM replays up to `end`. `directory` has a copy of that oplog. */
+  async addAlias(
+    name: string,
+    end: bigint,
+    { directory, namespaces }: { readonly directory?: string; readonly namespaces?: readonly string[] },
+  ): Promise<void> {
     const exact = { projection: { _id: 0 }, promoteValues: false };
     const [record] = await this.#find('pbmBackups', { name }, exact);
     if (record === undefined) throw new Error(`PBM does not list backup ${name}`);
     const replsets = (record['replsets'] as Document[]).map((set) => ({
       ...set,
-      oplog_name: directory + set['name'],
+      ...(directory !== undefined && { oplog_name: directory + set['name'] }),
     }));
-    const alias = { ...record, name: aliasOf(name), last_write_ts: new Timestamp(end), replsets };
+    const alias = {
+      ...record,
+      name: aliasOf(name),
+      last_write_ts: new Timestamp(end),
+      replsets,
+      ...(namespaces && { nss: namespaces }),
+    };
     await this.removeAliases();
     await this.#collection('pbmBackups').insertOne(alias, majority());
   }

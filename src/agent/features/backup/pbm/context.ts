@@ -37,6 +37,10 @@ export interface PbmEntry extends JournalEntry {
   readonly corrected?: boolean;
   /** The restore uses a copy of the backup's own oplog files, joined into one. */
   readonly joined?: boolean;
+  /** PBM leaves the users and roles in its staging collections. */
+  readonly stagesAccounts?: boolean;
+  /** The staged users and roles are in place. */
+  readonly accountsAdmitted?: boolean;
   /** The writes that are too large for PBM have been applied. */
   readonly deferredApplied?: boolean;
   /** The restored documents have passed their check, and the repairs that follow may delete some. */

@@ -8,7 +8,7 @@ import {
   NotRestorable,
   type RestoreTarget,
 } from '../../../../backup/pbm/replay/inspect.ts';
-import type { DeferredWrite } from '../../../../backup/pbm/replay/limits.ts';
+import { type DeferredWrite, isAccounts, STAGED_ACCOUNTS } from '../../../../backup/pbm/replay/limits.ts';
 import { publicName } from '../../../../collections/collectionKind.ts';
 import { indexCommands } from '../../../../collections/indexBuild.ts';
 import { differingIndexes } from '../../../../collections/indexes.ts';
@@ -77,7 +77,7 @@ async function repairIndexes(
 }
 
 /**
- * Applies the writes that are too large for PBM, before the indexes of their collections are built. `all` has the corrections of
+ * Applies the writes to staged accounts, and those that are too large for PBM, before the indexes of their collections are built. `all` has the corrections of
  * every replica set, by the source's names. Can be repeated.
  */
 export async function applyDeferredWrites(
@@ -91,9 +91,11 @@ export async function applyDeferredWrites(
   if (deferred.documents.size === 0) return;
   let count = 0;
   const apply = async ({ uuid, write }: DeferredWrite): Promise<void> => {
-    const collection = catalog.collections.get(uuid);
+    const collection = isAccounts(uuid)
+      ? { db: 'admin', name: STAGED_ACCOUNTS[uuid] }
+      : catalog.collections.get(uuid);
     if (collection === undefined || !isSelected(target, collection.db, collection.name)) return;
-    progress(`replaying write ${++count} of those that are too large for PBM`);
+    progress(`replaying write ${++count} of those that PBM has left out`);
     const fields = [...write.fields()].filter(([name]) => ['op', 'o', 'o2'].includes(name));
     await client.db('admin').command({
       applyOps: [new Map([...fields, ['ns', `${collection.db}.${collection.name}`]])],

@@ -63,9 +63,13 @@ export const setUsers = (
   change: Partial<Extract<MemberCommand, { kind: 'resetUsers' }>>,
 ): Promise<Effect> => command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
 
-export async function resetSystemUsers(work: Work, via: string): Promise<Effect> {
+export async function resetSystemUsers(
+  work: Work,
+  via: string,
+  isWanted: (user: string) => boolean = () => true,
+): Promise<Effect> {
   const { state, desired } = work;
-  const users = await systemUsers(work);
+  const users = (await systemUsers(work)).filter(({ user }) => isWanted(user));
   const effect = await setUsers(work, via, { roles: managedRoles(desired, systemPrefix(state)), users });
   // The users are set even if a declared role is invalid, which the user planner reports.
   return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done() : effect;

@@ -44,6 +44,14 @@ const ownUsers = ({ state }: Work, restore: ActiveRestore): readonly string[] =>
   recoveryUserOf(restore),
 ];
 
+/** Applications log in as this system user too, and Belay does not need it during a restore. */
+const isDatabaseAdmin = ({ state }: Work, user: string): boolean =>
+  user === `${systemPrefix(state)}databaseAdmin`;
+
+/** The users that have access while a full restore loads the data. */
+const loadingUsers = (work: Work, restore: ActiveRestore): readonly string[] =>
+  ownUsers(work, restore).filter((user) => !isDatabaseAdmin(work, user));
+
 /** Blocks writes for a restore. A restore of collections also blocks the reads of their databases. */
 const blockWrites = stage(async (work, via, restore) => {
   const databases = restore.namespaces.map((name) => name.slice(0, name.indexOf('.')));
@@ -53,12 +61,13 @@ const blockWrites = stage(async (work, via, restore) => {
   return (blocksReads && (await invalidateRouterCaches(work, via))) || effect;
 });
 
-const suspendUsers = stage(async (work, via, restore) => {
-  const except = ownUsers(work, restore);
-  const effect = await commandAs(work, via, 'userAdmin', { kind: 'suspendUsers', except });
-  if (!restore.routersStopped) await invalidateRouterCaches(work, via);
-  return effect;
-});
+const suspendUsers = (spared: typeof ownUsers): StepEffect<StageStep> =>
+  stage(async (work, via, restore) => {
+    const except = spared(work, restore);
+    const effect = await commandAs(work, via, 'userAdmin', { kind: 'suspendUsers', except });
+    if (!restore.routersStopped) await invalidateRouterCaches(work, via);
+    return effect;
+  });
 
 export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage }>> = {
   verifyBackup: stage((work, via, restore) => verifyBackup(work, via, restore).catch(reportDamage)),
@@ -69,7 +78,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
       config: foundingConfig(inputOf(work), restore, member(work, via).replicaSet),
     }),
   ),
-  createUsers: stage(resetSystemUsers),
+  createUsers: stage((work, via) => resetSystemUsers(work, via, (user) => !isDatabaseAdmin(work, user))),
   announceConfigPrimary: stage(reopen),
   addShards: stage((work, via, _, target) => {
     // addShard discovers the other members from the primary.
@@ -94,7 +103,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
     resync: true,
     only: { backup: filesNameOf(backupOf(restore)), ...(restore.time !== null && { time: restore.time }) },
   })),
-  suspendUsers,
+  suspendUsers: suspendUsers(loadingUsers),
   blockWrites,
   dropData,
   dropShardData: dropData,
@@ -115,13 +124,13 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
       ...(namespaces.length === 0 ? {} : { namespaces }),
       ...(Object.keys(remap).length === 0 ? {} : { remap }),
       ...(restore.skipChecks && restore.failure === undefined && { skipChecks: true }),
-      ...(withholdsLogins && { admittedUsers: ownUsers(work, restore) }),
+      ...(withholdsLogins && { admittedUsers: loadingUsers(work, restore) }),
       ...(source.physical
         ? { physical: await sourceStorageOf(work, source) }
         : replacedPasswords(inputOf(work), restore)),
     };
   }),
-  resetUsers: stage(resetSystemUsers),
+  resetUsers: stage((work, via) => resetSystemUsers(work, via)),
   announcePrimary: stage(async (work, via, restore) => {
     if (restore.source?.physical) {
       const configured = await restoreConfig(work, via, restore);
@@ -129,7 +138,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
     }
     return reopen(work, via);
   }),
-  revokeAccess: suspendUsers,
+  revokeAccess: suspendUsers(ownUsers),
   detachStorage: stage((work, via) => command(work, via, { kind: 'clearPbmConfig' })),
   dropRecoveryUser: stage(async (work, via, restore) => {
     const user = recoveryUserOf(restore);

@@ -150,10 +150,10 @@ export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
     description: 'restore the data',
     limit: 15 * MINUTE,
     job: 'PBM',
-    impact: ({ source }) =>
+    impact: ({ source, namespaces }) =>
       source?.physical
         ? 'all members go down'
-        : 'the data is incomplete; databaseAdmin is not blocked and must not write',
+        : `the data is incomplete${namespaces.length > 0 ? '; databaseAdmin is not blocked and must not write' : ''}`,
     enter: keepSettings,
   },
   resetUsers: {
