@@ -24,5 +24,4 @@ export const CLEANUP_TIMEOUT: Millis = 10 * SECOND;
 /** A copy starts again after an election, without restoring the snapshot again. */
 export const COPY_ATTEMPTS = 10;
 export const COPY_RETRY: Millis = 3 * SECOND;
-export const RECOUNTED_BYTES: Bytes = 256 * MIB;
 export const MAX_WARNINGS = 20;

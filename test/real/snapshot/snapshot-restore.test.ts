@@ -3,7 +3,9 @@
 /** Snapshot restores of three members, under a client that never reconnects. The tests build on each other. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { MIB } from '../../../src/base/units.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { expectSkipped } from '../../support/oplogFile.ts';
@@ -65,4 +67,22 @@ test('every member is seeded to a point in time, at which user writes were block
 test('the restore is undone', async () => {
   await stack.run('restore', 'undo', 'back', '--yes');
   await expectServing([1, 2]);
+});
+
+test('every member counts the documents that a large collection has gained and lost since its snapshot', async () => {
+  const files = client.db('shop').collection<{ _id: number; text?: string }>('files');
+  for (const _id of range(270)) await files.insertOne({ _id, text: 'x'.repeat(MIB) });
+  await new Backups(db).take('large', { type: 'snapshot' });
+  await files.insertMany(range(5_000).map((n) => ({ _id: 1_000 + n })));
+  await files.deleteMany({ _id: { $lt: 5 } });
+  await stack.run('restore', 'create', 'orders', '--name', 'counted', '--yes');
+  expect(await untilRestore(stack, 'counted')).toMatchObject({
+    backup: 'large',
+    message: expect.not.stringContaining('warning'),
+  });
+  await db.ready();
+  const counts: unknown[] = [];
+  for (const member of await db.members())
+    counts.push((await db.commandOn(member, { collStats: 'files' }, undefined, 'shop'))['count']);
+  expect(counts).toEqual([5_265, 5_265, 5_265]);
 });

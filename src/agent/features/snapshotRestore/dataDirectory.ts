@@ -5,7 +5,6 @@ import { opTimeOf } from '../../../backup/archive/chains.ts';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../../../backup/settings/cluster.ts';
 import { type Bytes, GIB, MIB, SECOND } from '../../../base/units.ts';
-import { splitNamespace } from '../../../collections/namespace.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../../driver/oplog.ts';
 import { OPLOG_SIZE } from '../../../model/mongodb/serverOptions.ts';
 import { type ConfigSettings, modesOf, writeConcernWarning } from '../../../protocol/databaseSettings.ts';
@@ -13,12 +12,12 @@ import type { RecoveryJob, RecoveryReport, ReplicaSetSeed } from '../../../proto
 import { REPLAY_FAILED } from '../../../protocol/restoreCause.ts';
 import { readSpace } from '../../core/host/space.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
-import { RECOUNTED_BYTES } from '../../jobs/limits.ts';
 import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { RESTORED } from '../backup/archive/history.ts';
 import { dropBackupState } from '../backup/methods.ts';
 import { compareSnapshot, removeRecordFile } from '../databaseSettings/record.ts';
 import { joinCluster } from './clusterIdentity.ts';
+import { correctCounts } from './counts.ts';
 import { flushAll } from './flush.ts';
 import { type Recovered, withRecoveredData } from './replay.ts';
 
@@ -32,40 +31,6 @@ const SMALL_OPLOG: Bytes = 64 * MIB;
 function oplogSize({ options, directory }: RecoveryContext): Bytes {
   const share = Math.floor((readSpace(directory)?.freeBytes ?? 0) / 20);
   return Number(options[OPLOG_SIZE]) * MIB || Math.min(Math.max(share, 990 * MIB), 50 * GIB);
-}
-
-/**
- * Recovery does not update the counts and sizes that `count` and capped collections rely on. `validate` corrects them, but
- * reads all documents and indexes, so a large collection keeps its estimate, as it does after a crash.
- */
-async function correctCounts(
-  context: RecoveryContext,
-  client: MongoClient,
-  written: ReadonlySet<string>,
-): Promise<void> {
-  const estimated: string[] = [];
-  const catalog = await client
-    .db('admin')
-    .aggregate([
-      { $listCatalog: {} },
-      { $project: { ns: 1, uuid: '$md.options.uuid', capped: '$md.options.capped' } },
-    ])
-    .toArray();
-  for (const { ns, uuid, capped } of catalog) {
-    if (!written.has(uuid?.toHexString(false))) continue;
-    const [db, name] = splitNamespace(ns);
-    const { size, count } = await client.db(db).command({ collStats: name });
-    if (!capped && size > RECOUNTED_BYTES) estimated.push(ns);
-    else if (capped || count !== (await client.db(db).collection(name).countDocuments())) {
-      // Early patch releases call a collection invalid if a document fails its validator, and then correct nothing.
-      const { valid } = await client.db(db).command({ validate: name });
-      if (!valid) estimated.push(ns);
-    }
-  }
-  if (estimated.length > 0)
-    context.warn(
-      `the estimated document counts of ${estimated.slice(0, 5).join(', ')}${estimated.length > 5 ? ' and others' : ''} omit the replayed writes until validate succeeds`,
-    );
 }
 
 export async function dropSourceState(client: MongoClient): Promise<void> {
@@ -171,7 +136,7 @@ async function adaptData(
   await removeWriteBlock(context, client);
   await dropSourceState(client);
   if (job.seed.cluster) await joinCluster(client, job.seed.cluster, job.source.replicaSet);
-  await correctCounts(context, client, recovered.written);
+  await correctCounts(context, client, recovered.counted, job.skipChecks === true);
   return altered;
 }
 

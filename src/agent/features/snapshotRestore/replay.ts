@@ -101,8 +101,8 @@ export interface Selection {
 export interface Recovered {
   /** The last entry of the source that the data contains. */
   readonly last: Cursor;
-  /** The UUIDs, in hex, of the collections that the saved entries wrote to. */
-  readonly written: ReadonlySet<string>;
+  /** The UUIDs, in hex, of the collections in which the saved entries insert or delete documents. */
+  readonly counted: ReadonlySet<string>;
   readonly unfinishedIndexes: readonly IndexName[];
 }
 
@@ -211,11 +211,12 @@ async function appendOplog(
 ): Promise<Omit<Recovered, 'unfinishedIndexes'>> {
   const local = client.db('local');
   const last = await completeFiles(context, target.source, selection, client);
-  const written = new Set<string>();
+  const counted = new Set<string>();
   const inFiles = last.ts;
   const noteWrites = (entry: RawDocument): void => {
     const nested = entry.text('op') === 'c' ? entry.document('o').documents('applyOps') : [];
-    for (const each of [entry, ...nested]) if (each.text('op') !== 'c') written.add(each.uuid('ui'));
+    for (const each of [entry, ...nested])
+      if (['i', 'd'].includes(each.text('op'))) counted.add(each.uuid('ui'));
   };
   async function* appended(): AsyncGenerator<Buffer> {
     for await (const entry of target.entries?.(last) ?? entriesUntilTarget(context, target, last)) {
@@ -235,7 +236,7 @@ async function appendOplog(
     .updateOne({}, { $set: { oplogTruncateAfterPoint: new Timestamp(last.ts + 1n) } });
   await local.collection('system.replset').deleteMany({});
   await local.collection<typeof RECOVERY_CONFIG>('system.replset').insertOne(RECOVERY_CONFIG);
-  return { last, written };
+  return { last, counted };
 }
 
 /** At the target time these indexes did not exist yet, and no member would finish them. */
