@@ -123,6 +123,8 @@ const collectionFields = {
   cluster: object({ shards: list(recoverySource), router: routerAccess }).exactOptional(),
   /** The copies take the place of the selected collections, which stay under other names. `to` is then `*.*`. */
   replace: object({ keepsExpiry: flag }).exactOptional(),
+  /** Without `replace`: a copy that gets its source's name also gets its TTLs. */
+  keepsExpiry: flag.exactOptional(),
   /** The replaced collections need not be kept. */
   discards: flag.exactOptional(),
 };

@@ -81,7 +81,13 @@ describe.skipIf(ownCluster() === undefined)('a recovery window in pods', () => {
     await tenant.dropDatabase();
     await untilRestorable(pointInTime);
     const mongodbResourceRef = { name: 'orders' };
-    const spec = { pointInTime, namespaces: ['tenant.*'], restoreAs: 'tenant.*', users: 'Include' };
+    const spec = {
+      pointInTime,
+      namespaces: ['tenant.*'],
+      restoreAs: 'tenant.*',
+      users: 'Include',
+      pauseExpiry: true,
+    };
     await belay.apply(documentOf('Restore', 'tenant', { mongodbResourceRef, ...spec }));
     await belay.phase('restores.belay.dev/tenant', 'Succeeded');
     expect((await belay.get('restores.belay.dev/tenant')).status).toMatchObject({

@@ -134,8 +134,10 @@ export function restoreRules(document: Loose): {
     if (newProblem !== null) problems.push(problem('restoreAs', newProblem));
     if (isOneCollection(names) && names.to.includes('*'))
       warnings.push(problem('restoreAs', 'names one collection, so its * becomes part of the new name'));
-    for (const field of ['previousData', 'keepFor', 'pauseExpiry'].filter(given))
+    for (const field of ['previousData', 'keepFor'].filter(given))
       problems.push(problem(field, 'has no effect with spec.restoreAs, which replaces no data; remove it'));
+    if (given('pauseExpiry') && !names.from.some((name) => newNameOf(names, name) === name))
+      problems.push(problem('pauseExpiry', 'has no effect, because a collection under a new name has no TTL; remove it'));
   }
   return { problems, warnings };
 }

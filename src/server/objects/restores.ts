@@ -10,7 +10,7 @@ import { isKind, type ObjectKey, type StoredObject } from '../../engine/store.ts
 import type { BelayObject, MongoDBSpec, Warning } from '../../model/index.ts';
 import { namedSource } from '../../model/kinds/dataSource.ts';
 import type { Restore } from '../../model/kinds/restore.ts';
-import { copiesCollections } from '../../model/kinds/restoreNames.ts';
+import { copiesCollections, newNameOf, OLD_NAMES } from '../../model/kinds/restoreNames.ts';
 import { valueAt } from '../../model/schema/paths.ts';
 import { databaseKeyOf, storageKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/protection/restore/objects.ts';
@@ -217,8 +217,9 @@ export async function restoreSettingsWarnings(
     const { source, namespaces } = request;
     if (source === null || 'unavailable' in source) return [];
     // A collection that is restored under another name has no TTL.
-    const contents =
-      restore.restoreAs === undefined ? contentNotes(input.state, { ...request, source }, true) : [];
+    const names = { from: namespaces, to: restore.restoreAs ?? OLD_NAMES };
+    const keepsNames = namespaces.every((name) => newNameOf(names, name) === name);
+    const contents = keepsNames ? contentNotes(input.state, { ...request, source }, true) : [];
     const backup = await deps.store.get(backupKeyOf(key.namespace, restore));
     const { problem } = backup?.status ?? {};
     const known = problem ? [`backup ${source.name} is marked ${problem.reason}: ${problem.message}`] : [];

@@ -113,7 +113,6 @@ test("a tenant's TTL and its user come back, but no user with more privileges", 
   expect(await stack.run('restore', 'create', 'orders', '--time', time, ...selection)).toContain(
     'brought back user tenant.app; missing now: user tenant.boss (it has privileges outside',
   );
-  await stack.run('resume-expiry', 'orders', '--restore', 'tenant');
   const { cursor } = await inTenant({ listIndexes: 'carts' });
   expect(cursor.firstBatch).toContainEqual(expect.objectContaining({ expireAfterSeconds: 9 }));
   await inTenant({ dropUser: 'app' });

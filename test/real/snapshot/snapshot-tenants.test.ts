@@ -179,9 +179,8 @@ test('a dropped tenant gets its TTLs, users and roles back, and its application 
   };
 
   const result = await stack.run(...restore, '--as', 'tenant.*', '--name', 'tenant');
-  expect(result).toContain('left out 10 TTLs');
+  expect(result).not.toContain('resume-expiry');
   const described = await stack.run('restore', 'describe', 'tenant');
-  expect(described.match(/^TTL omitted .* with expireAfterSeconds \d+$/gm)).toHaveLength(10);
   expect(described.match(/(?<=^Missing +)\w+ \S+/gm)?.sort()).toEqual([
     'role tenant.clerk',
     'user admin.report',
@@ -189,11 +188,7 @@ test('a dropped tenant gets its TTLs, users and roles back, and its application 
     'user tenant.declared',
     'user tenant.intruder',
   ]);
-  expect([await listedTtls(tenant), await usersNow()]).toEqual([{}, []]);
-  expect(await stack.run('resume-expiry', 'shop', '--restore', 'tenant', '--plan').catch(String)).toContain(
-    'set TTLs',
-  );
-  expect(await runPrinted(result, 'resume-expiry')).toContain('set 10 of 10 TTLs');
+  expect([await listedTtls(tenant), await usersNow()]).toEqual([ttls, []]);
   expect(await runPrinted(result, 'restore create')).toMatch(
     /restored 3 of the 5 missing.*tenant\.declared \(.*MongoDBUser.*tenant\.intruder \(.*__system/,
   );
@@ -203,10 +198,24 @@ test('a dropped tenant gets its TTLs, users and roles back, and its application 
   await dropAccounts();
   await client.db('admin').command({ updateUser: 'report', pwd: 'new-password-2' });
   const [report] = await usersNow();
-  const replaced = await stack.run(...restore, '--replace', '--users', '--pause-expiry', '--yes');
+  const replaced = await stack.run(
+    ...restore,
+    '--replace',
+    '--users',
+    '--pause-expiry',
+    '--name',
+    'paused',
+    '--yes',
+  );
+  expect(replaced).toContain('left out 10 TTLs');
+  const omitted = await stack.run('restore', 'describe', 'paused');
+  expect(omitted.match(/^TTL omitted .* with expireAfterSeconds \d+$/gm)).toHaveLength(10);
   expect(replaced).toContain('brought back role tenant.clerk and user tenant.app;');
   expect([await listedTtls(tenant), await usersNow()]).toEqual([{}, [report, before[1]]]);
-  await runPrinted(replaced, 'resume-expiry');
+  expect(await stack.run('resume-expiry', 'shop', '--restore', 'paused', '--plan').catch(String)).toContain(
+    'set TTLs',
+  );
+  expect(await runPrinted(replaced, 'resume-expiry')).toContain('set 10 of 10 TTLs');
   expect(await listedTtls(tenant)).toEqual(ttls);
   await startApplication();
   const { storedKey } = before[1]?.['credentials']['SCRAM-SHA-256'] ?? {};

@@ -33,6 +33,7 @@ import { type Ttl, ttlsOf, withoutExpiry } from './expiry.ts';
 import type { CopyGuard } from './guard.ts';
 import type { Definition, Step } from './journal.ts';
 import { drop, find, permanentFailure } from './live.ts';
+import { expiredDocuments } from './losses.ts';
 import type { Measuring } from './room.ts';
 import type { Chunks, Part } from './routing.ts';
 
@@ -50,7 +51,7 @@ export interface Staged {
 export interface Copying extends Measuring {
   readonly context: RecoveryContext;
   readonly skipChecks: boolean;
-  /** The copy gets its TTLs after the swap. */
+  /** A copy that gets its source's name then gets its TTLs, because the application will use it. */
   readonly keepsExpiry: boolean;
   readonly guard: CopyGuard | undefined;
   /** Says in the job's progress which of several collections this is. */
@@ -195,6 +196,7 @@ export async function copyPart(
     chunks && { key: chunks.key, unique: chunks.unique },
   );
   const definition = withoutExpiry(recovered);
+  const keepsExpiry = copying.keepsExpiry && to === from;
   const keyIndex = chunks && (await keyIndexOf(source, part, chunks));
   const copy = staged
     ? { db, name: staged.step.copy, access: {}, uuid: staged.step.uuid }
@@ -222,10 +224,10 @@ export async function copyPart(
     to,
     copy: copy.name,
     uuid: copy.uuid,
-    definition: copying.keepsExpiry ? recovered : definition,
+    definition: keepsExpiry ? recovered : definition,
     checksum,
   };
-  const ttls = copying.keepsExpiry ? [] : ttlsOf(from, recovered, step);
+  const ttls = keepsExpiry ? [] : ttlsOf(from, recovered, step);
   const result = { step, parts: (staged?.parts ?? 0) + 1, documents, ttls, notes: [] };
   if (result.parts < (chunks?.shards ?? 1)) return result;
 
@@ -233,9 +235,11 @@ export async function copyPart(
   await buildIndexes(copying, copy, { ...definition, indexes });
   if (copying.skipChecks) return result;
   const found = await checkCopy(copying, part, source, copy, { checksum, indexes });
-  const checked = { ...result, step: { ...step, checksum: found, hasChecksum: true } };
+  // A replacement counts them just before its swap.
+  const notes = copying.replaces ? [] : await expiredDocuments(db, step);
+  const checked = { ...result, step: { ...step, checksum: found, hasChecksum: true }, notes };
   const evicted = checksum.documents - found.documents;
   if (evicted === 0) return checked;
   const note = `the capped collection ${from} was over its limit, so the copy lacks its oldest ${formatCount(evicted, 'document')}`;
-  return { ...checked, documents: documents - evicted, notes: [note] };
+  return { ...checked, documents: documents - evicted, notes: [note, ...notes] };
 }

@@ -1,4 +1,4 @@
-/** Leaves the TTLs out of a copy, because they would delete the restored documents within a minute, and records them. */
+/** Leaves the TTLs out of a copy under a new name, because they would delete the restored documents within a minute, and records them. */
 import type { MongoClient } from 'mongodb';
 import { publicName } from '../../../../collections/collectionKind.ts';
 import { rawDocuments } from '../../../../collections/cursor.ts';
@@ -57,6 +57,9 @@ function secondsIn(fields: Fields): number {
   const seconds = Number(fields.get(TTL));
   return Number.isFinite(seconds) ? seconds : LONGEST_TTL;
 }
+
+export const hasTtl = ({ options, indexes }: Definition): boolean =>
+  [options, ...indexes].some((fields) => fields.has(TTL));
 
 export const withoutExpiry = (definition: Definition): Definition => ({
   ...definition,

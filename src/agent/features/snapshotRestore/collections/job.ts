@@ -184,7 +184,7 @@ async function prepareCopies(
     prefix: attempt.name,
     isCluster: cluster !== undefined,
     replaces: replace !== undefined,
-    keepsExpiry: replace?.keepsExpiry ?? false,
+    keepsExpiry: (replace ?? job).keepsExpiry ?? false,
     skipChecks,
     advance,
   });

@@ -4,11 +4,13 @@ import type { MongoClient } from 'mongodb';
 import { formatPosition } from '../../../../base/oplogPosition.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
 import { markOplog } from './changes.ts';
+import { copyOf, setIndexesAndExpiry } from './commands.ts';
 import { Exchange } from './exchange.ts';
+import { hasTtl } from './expiry.ts';
 import type { Step, StepReport } from './journal.ts';
 import { isRefusal, permanentFailure } from './live.ts';
-import { place, type Task } from './place.ts';
-import { setAside, swap, swapNotes } from './swap.ts';
+import { place, storedAt, type Task } from './place.ts';
+import { setAside, setExpiry, swap, swapNotes } from './swap.ts';
 
 export interface Publishing
   extends Pick<Task, 'journal' | 'checksDocuments' | 'advance' | 'copying'>,
@@ -29,11 +31,23 @@ async function obstacleOf(work: Promise<unknown>): Promise<string | null> {
   }
 }
 
+/** A copy has no TTLs before it has its name, so that it can be checked. A refill sets them itself. */
+async function placeWithExpiry(task: Task): Promise<void> {
+  const { step, db, name } = task;
+  await place(task);
+  if (step.action === 'refill' || !hasTtl(step.definition)) return;
+  // `collMod` cannot set the TTL of a time series index.
+  const buckets = step.definition.options.has('timeseries') && (await storedAt(task));
+  await (buckets
+    ? setIndexesAndExpiry(copyOf(db, buckets), step.definition)
+    : setExpiry(task, name, step.definition));
+}
+
 /** A copy that cannot get its name is kept under a name of its own. */
 async function runStep(task: Task): Promise<StepReport> {
   const { journal, index, step, db, swaps } = task;
   const obstacle =
-    step.obstacle ?? (step.isRenamed ? null : await obstacleOf(swaps ? swap(task) : place(task)));
+    step.obstacle ?? (step.isRenamed ? null : await obstacleOf(swaps ? swap(task) : placeWithExpiry(task)));
   if (obstacle === null) return { problems: [], notes: swaps ? await swapNotes(task) : [] };
   const spare = { ...task, swaps: false, name: `belay.restored.${journal.attempt.name.slice(-8)}.${index}` };
   const isKept = step.action !== 'remove' && (await obstacleOf(place(spare))) === null;

@@ -89,7 +89,9 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | Set
         ...choices,
         restore: request.name,
         ...(names.from.some(isWholeDatabase) && { users: userRules(work, request, source) }),
-        ...(request.replaces && { replace: { keepsExpiry: !request.pauseExpiry } }),
+        ...(request.replaces
+          ? { replace: { keepsExpiry: !request.pauseExpiry } }
+          : { keepsExpiry: !request.pauseExpiry }),
         ...(cluster && { cluster }),
       };
     }),
