@@ -68,6 +68,8 @@ export interface Contents {
   readonly digests: Digests;
   /** The users as `db.user`, including the system users. */
   readonly users: readonly string[];
+  /** The roles as `db.role`. */
+  readonly roles: readonly string[];
   readonly ttlCollections: readonly string[];
 }
 
@@ -88,6 +90,7 @@ export async function hasTtls(client: MongoClient): Promise<boolean> {
 export async function readContents(client: MongoClient): Promise<Contents> {
   const digests: Record<string, string> = {};
   const users: string[] = [];
+  const roles: string[] = [];
   const ttlCollections: string[] = [];
   for await (const { db, name, type, options = {} } of applicationCatalog(client)) {
     if (!isDumped(name) || name !== publicName(name) || options['temp']) continue;
@@ -106,9 +109,10 @@ export async function readContents(client: MongoClient): Promise<Contents> {
       const key = documentKey(namespace, document._id);
       if (!MANAGED.test(key)) digests[key] = digest(normalised(Object.fromEntries(fields)));
       if (collection === 'system.users') users.push(String(document._id));
+      if (collection === 'system.roles') roles.push(String(document._id));
     }
   }
-  return { digests, users, ttlCollections };
+  return { digests, users, roles, ttlCollections };
 }
 
 /** The keys of the items that an oplog entry changes. A scope alone stands for all its items. */

@@ -48,6 +48,10 @@ export const databaseSettingsSchema = z.object({
   systemUserPrefix: z.string().describe("Prefix of the names of Belay's system users."),
   users: z.array(z.string()).describe(`Up to ${LISTED_NAMES} other users, as "db.user".`),
   userCount: z.int().describe('Number of those users.'),
+  systemNamedRoles: z
+    .array(z.string())
+    .optional()
+    .describe('With a prefix: the other roles that have the name of a system role without it, as "db.role".'),
   ttlCollections: z.array(z.string()).describe(`Up to ${LISTED_NAMES} collections whose documents expire.`),
   ttlCollectionCount: z.int().describe('Number of those collections.'),
   collation: collationUseSchema

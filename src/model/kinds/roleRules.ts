@@ -6,7 +6,7 @@ import { isMap, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
 /** The role in admin that PBM requires of the backup user. */
 export const BACKUP_ROLE = 'pbmAnyAction';
 /** The roles in admin that Belay defines for its system users. */
-const SYSTEM_ROLES: readonly string[] = ['admin.explainRole', `admin.${BACKUP_ROLE}`];
+export const SYSTEM_ROLES: readonly string[] = ['admin.explainRole', `admin.${BACKUP_ROLE}`];
 const BUILT_IN_EVERYWHERE: readonly string[] = ['read', 'readWrite', 'dbAdmin', 'dbOwner', 'userAdmin'];
 const MAX_DATABASE_NAME_BYTES = 63;
 

@@ -1,13 +1,14 @@
 /** Backs up a replica set with an arbiter that Belay does not manage, and finally adopts it. The tests build on each other. */
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { SYSTEM_USERNAMES } from '../../../src/model/kinds/user.ts';
 import { untilStatus } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
 import { BackedUpSet, MONITOR_ID } from '../../support/external/backupsOnly.ts';
 import { fillShop, rehearsalStatus } from '../../support/rehearsals.ts';
-import { contents } from '../../support/restores.ts';
+import { contents, ONE_MEMBER } from '../../support/restores.ts';
 import { LOCKED_PASS, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
 import { kill } from '../../support/stack.ts';
 
@@ -18,6 +19,13 @@ beforeAll(async () => {
   orders = await BackedUpSet.start({ members: [{}, {}, { config: { arbiterOnly: true } }] });
   const client = await orders.set.connect();
   await fillShop(client.db('shop')).finally(() => client.close());
+  await orders.set.command({
+    createRole: 'explainRole',
+    privileges: [],
+    roles: [{ role: 'read', db: 'shop' }],
+  });
+  for (const createUser of SYSTEM_USERNAMES)
+    await orders.set.command({ createUser, pwd: 'of-the-owner', roles: ['explainRole'] });
   await orders.mark(1);
   before = await orders.ownersSettings();
 });
@@ -86,7 +94,25 @@ test('a dropped collection is found, and comes back in a clone and in place', as
   expect([cloned.code, cloned.out + cloned.err]).toEqual([0, expect.not.stringContaining('hidden')]);
   const copy = new Database(stack, 'copy', {});
   expect((await contents(copy))['shop.marks']).toEqual([1, 2]);
+  // Its system users have the source's prefix, so the owner's users and roles of the same names stay.
+  const accounts = { usersInfo: [...SYSTEM_USERNAMES], showCredentials: true, showPrivileges: true };
+  const expectAccounts = async (): Promise<void> => {
+    const { users } = await copy.withClient((client) => client.db('admin').command(accounts), 'userAdmin');
+    expect(users).toEqual((await set.command(accounts))['users']);
+  };
+  await expectAccounts();
+  await copy.operate({ type: 'RotateUsers' });
+  const again = ['--backup', items[0].backup, ...position, '--yes'];
+  await stack.run('restore', 'create', 'copy', ...again);
+  await expectAccounts();
   await stack.run('delete', 'mongodb', 'copy', '--yes');
+  await Database.create(stack, 'other', {
+    ...ONE_MEMBER,
+    version: (await stack.object('mongodb', 'orders'))?.spec.version,
+  });
+  const refused = await stack.belay(['restore', 'create', 'other', ...again, '--allow-less-protection']);
+  expect(refused.err).toMatch(/would replace the backup's user admin\.userAdmin.*belay restore clone orders/);
+  await stack.run('delete', 'mongodb', 'other', '--yes');
   const replacement = ['--collection', 'shop.marks', '--replace', '--name', 'marks', '--yes'];
   await stack.run('restore', 'create', 'orders', ...position, ...replacement);
   expect(await set.command({ count: 'marks' }, 'shop')).toMatchObject({ n: 2 });

@@ -106,7 +106,7 @@ test.each(['logical', 'snapshot'])(
     const copy = await clone(stack, `${backup}-copy`, spec);
     await expectPaused(copy);
     if (backup === 'snapshot') {
-      await copy.change({ members: 2 });
+      await copy.change({ members: 3 });
       await stack.run('restart', copy.name);
       await expectPaused(copy);
     }

@@ -18,6 +18,7 @@ import {
   LISTED_NAMES,
   type ReplicaSetSettings,
 } from '../../../model/kinds/databaseSettings.ts';
+import { SYSTEM_ROLES } from '../../../model/kinds/roleRules.ts';
 import { SYSTEM_USERNAMES } from '../../../model/kinds/user.ts';
 import { mergeUses } from '../../../model/mongodb/collation.ts';
 import { managedKey } from '../../../model/mongodb/managedKeys.ts';
@@ -133,6 +134,7 @@ export async function readRecord({
     );
   const system = SYSTEM_USERNAMES.map((user) => `admin.${systemUserPrefix}${user}`);
   const users = (sets[0]?.users ?? []).filter((user) => !system.includes(user)).sort();
+  const roles = sets[0]?.roles ?? [];
   const reply = await withMember(replicaSets[0] ?? '', (client) =>
     ask(client, { getParameter: 1, authenticationMechanisms: 1 }),
   );
@@ -150,6 +152,9 @@ export async function readRecord({
       systemUserPrefix,
       users: users.slice(0, LISTED_NAMES),
       userCount: users.length,
+      ...(systemUserPrefix !== '' && {
+        systemNamedRoles: SYSTEM_ROLES.filter((role) => roles.includes(role)),
+      }),
       ttlCollections: ttlCollections.slice(0, LISTED_NAMES),
       ttlCollectionCount: ttlCollections.length,
       ...(collations.length > 0 && { collation: collations.reduce(mergeUses) }),

@@ -12,6 +12,7 @@ import { publish } from '../core/memberConfigs.ts';
 import { recoverySecrets } from '../core/names.ts';
 import { done, type EffectTable } from '../core/work.ts';
 import { prepareAdoption } from '../external/adoption/steps.ts';
+import { prefixForSource } from '../protection/restore/systemNames.ts';
 import { findPredecessor } from './removal/deletedDatabases.ts';
 
 export const LIFECYCLE_EFFECTS: EffectTable<
@@ -19,17 +20,15 @@ export const LIFECYCLE_EFFECTS: EffectTable<
 > = {
   ensureCredentials: async (work) => {
     const { credentials, state, desired } = work;
-    const recovered = await credentials.inherit(
-      state.uid,
-      desired,
-      desired.clone ?? state.restore?.dataSource,
-    );
+    const source = desired.clone ?? state.restore?.dataSource;
+    const recovered = await credentials.inherit(state.uid, desired, source);
     await credentials.ensure(state.uid);
     if (state.adoption !== undefined) await prepareAdoption(work);
     const predecessor = await findPredecessor(work);
-    if (recovered === null) return done(predecessor && { predecessor });
+    const found = { ...(predecessor && { predecessor }), ...(await prefixForSource(work, source)) };
+    if (recovered === null) return done(found);
     const secretPrefixesToDelete = [recoverySecrets(desired.namespace, desired.name)];
-    return { ...done({ recovered, ...(predecessor && { predecessor }) }), also: { secretPrefixesToDelete } };
+    return { ...done({ recovered, ...found }), also: { secretPrefixesToDelete } };
   },
   import: async (work, { member, placement }) => {
     const spec = await memberSpec(work, member, work.desired.version);

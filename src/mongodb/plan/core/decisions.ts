@@ -244,6 +244,8 @@ export interface StepResult {
   /** The incarnation of the agent that has accepted a job. */
   readonly incarnation?: string;
   readonly usersHash?: string;
+  /** ensureCredentials: see `State.prefixesUsers`. */
+  readonly prefixesUsers?: true;
   /** applyUser: the user did not exist. */
   readonly userCreated?: boolean;
   readonly restore?: Pick<

@@ -23,8 +23,7 @@ import { failed, member, type Work } from '../../core/work.ts';
 
 export async function createFirstUser(work: Work, via: string): Promise<Effect> {
   const { password } = await work.credentials.login(work.state.uid, USER_ADMIN);
-  const user = systemUser(USER_ADMIN, oldestVersion(work.state, work.desired), password);
-  return command(work, via, { kind: 'createFirstUser', user });
+  return command(work, via, { kind: 'createFirstUser', user: currentUser(work, USER_ADMIN, password) });
 }
 
 function currentUser({ desired, state }: Work, name: SystemUsername, password: Secret<string>): ManagedUser {

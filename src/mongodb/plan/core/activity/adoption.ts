@@ -16,8 +16,11 @@ export const ADOPTED_PREFIX = 'belay-';
 /** The only user of a backups-only adoption. */
 export const MONITOR_USER = `${ADOPTED_PREFIX}clusterMonitor`;
 
-export const systemPrefix = ({ adoption }: Pick<State, 'adoption'>): string =>
-  adoption === undefined ? '' : ADOPTED_PREFIX;
+export const systemPrefix = ({
+  adoption,
+  prefixesUsers,
+}: Pick<State, 'adoption' | 'prefixesUsers'>): string =>
+  adoption === undefined && !prefixesUsers ? '' : ADOPTED_PREFIX;
 
 export const isAdoptionAt = (
   { adoption }: Pick<State, 'adoption'>,

@@ -251,6 +251,8 @@ export interface State extends ExposureState {
   /** By replica set or router group. Indexes are never reused. */
   readonly nextMemberIndex: Readonly<Record<string, number>>;
   readonly credentialsReady: boolean;
+  /** The system users and roles have the prefix of an adoption, because the database began with the data of one. */
+  readonly prefixesUsers?: true;
   /** Absent while the members have the original key. */
   readonly keyfile?: KeyfileState;
   /** Absent while every member is known to use only the keyfile. */

@@ -43,9 +43,13 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   ensureCredentials: {
     ...BACKGROUND_STEP,
     target: clusterTarget,
-    onSuccess: (state, _, { predecessor, recovered }, { now }) => {
+    onSuccess: (state, _, { predecessor, recovered, prefixesUsers }, { now }) => {
       const next = predecessor ? withPredecessor(state, predecessor, now) : state;
-      return { ...(recovered ? withClients(next, { recovered }) : next), credentialsReady: true };
+      return {
+        ...(recovered ? withClients(next, { recovered }) : next),
+        ...(prefixesUsers && { prefixesUsers }),
+        credentialsReady: true,
+      };
     },
   },
   import: {

@@ -10,6 +10,7 @@ import { collationProblems, restoreProblems } from './checks.ts';
 import { safetySource, safetyType, setWithoutCopy } from './kept.ts';
 import { methodRestoreObstacle, restoreMethodOf } from './methods.ts';
 import { keptFor } from './state.ts';
+import { systemNameProblems } from './systemNames.ts';
 import { withDefaultPause } from './ttlExpiry.ts';
 import type { AcceptedRestore, RestoreProblem, RestoreRequest } from './types.ts';
 import { noPreviousData } from './undoRefusal.ts';
@@ -29,6 +30,7 @@ export function acceptRestore(
   const problems = [
     ...restoreProblems(resolved, input.desired, input.state),
     ...collationProblems(input, resolved),
+    ...systemNameProblems(input, resolved),
   ];
   if (problems.length > 0 || (source !== null && 'unavailable' in source))
     return err(

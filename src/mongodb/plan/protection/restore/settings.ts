@@ -23,6 +23,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { DEFAULT_SETTINGS, type Group, groupsOf, memberHost, wantedMember } from '../../core/topology.ts';
 import type { DesiredMember, State } from '../../core/types.ts';
 import { replicaSetMapping } from './source.ts';
+import { replacedAccounts } from './systemNames.ts';
 import type { ActiveRestore, BalancerSetting, RestoreSource } from './types.ts';
 
 export type SettingsInput = Pick<PlannerInput, 'state' | 'desired' | 'all'>;
@@ -222,14 +223,12 @@ function concernNotes(input: SettingsInput, request: Request): readonly string[]
 }
 
 function userNotes(input: SettingsInput, source: RestoreSource): readonly string[] {
-  const own = SYSTEM_USERNAMES.map((user) => `admin.${systemPrefix(input.state)}${user}`);
-  const replaced = own.filter((user) => source.settings?.users.includes(user));
+  const replaced = replacedAccounts(input.state, source);
   const accepted = enforcedMechanisms(dataGroups(input)[0]?.component.mongodConfig ?? {})?.split(',');
   const refused =
     source.settings?.authenticationMechanisms.filter((name) => accepted?.includes(name) === false) ?? [];
   return [
-    replaced.join() &&
-      `the backup's users ${replaced.join(', ')} are replaced by Belay's system users of the same names`,
+    replaced.join() && `Belay's system users and roles replace the backup's ${replaced.join(', ')}`,
     refused.join() &&
       `the backup's users can no longer log in with ${refused.join(' or ')}; see security.authentication.modes`,
   ].filter(Boolean);
