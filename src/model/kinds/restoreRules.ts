@@ -137,7 +137,9 @@ export function restoreRules(document: Loose): {
     for (const field of ['previousData', 'keepFor'].filter(given))
       problems.push(problem(field, 'has no effect with spec.restoreAs, which replaces no data; remove it'));
     if (given('pauseExpiry') && !names.from.some((name) => newNameOf(names, name) === name))
-      problems.push(problem('pauseExpiry', 'has no effect, because a collection under a new name has no TTL; remove it'));
+      problems.push(
+        problem('pauseExpiry', 'has no effect, because a collection under a new name has no TTL; remove it'),
+      );
   }
   return { problems, warnings };
 }
