@@ -222,6 +222,7 @@ export const PLANNER_LAYERS: Layers = [
   ['status/', 'conditions, events, limits of waits, warnings and remedies'],
   ['plan.ts', 'the phases and the order of planners'],
   ['preview/', '`belay plan`'],
+  ['losses/', 'what a request loses'],
 ];
 
 export const LAYERS: Readonly<Record<string, Layers>> = {

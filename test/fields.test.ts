@@ -6,6 +6,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import type { BelayError } from '../src/base/error.ts';
+import { acceptedKinds } from '../src/base/losses.ts';
 import type { StoredObject } from '../src/engine/store.ts';
 import {
   healthUntil,
@@ -46,7 +47,7 @@ import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { scheduledDrill } from '../src/server/features/drills/schedule.ts';
 import { admit } from '../src/server/objects/admission.ts';
-import { protectionProblems } from '../src/server/objects/copyProtection.ts';
+import { consentOf } from '../src/server/objects/losses.ts';
 import { recordsSecrets } from '../src/server/objects/storageApproval.ts';
 import { backupEffect } from './support/plan/backups.ts';
 import { drillEffect, ENCRYPTED_BACKUP } from './support/plan/drills.ts';
@@ -105,6 +106,7 @@ const SAMPLES: Loose = {
   recoveryWindow: '7d',
   archiveInterval: '1m',
   expireAfter: '1d',
+  acceptLoss: ['protection'],
   pointInTime: '2020-01-01T00:00:00Z',
   oplogPosition: '1577836800:1',
   seeds: 'db2:27017',
@@ -208,6 +210,7 @@ function databaseEffect(object: StoredObject<'MongoDB'>): unknown {
     ...perMember,
     lockLimits: limits,
     deletionProtection: spec.deletionProtection === true,
+    accepted: acceptedKinds(consentOf(null, object, {})),
     watch: valueAt(spec, ['watch']),
     groups: groupsOf(desired),
     drill: scheduledDrill(object),
@@ -461,12 +464,7 @@ const SUBJECTS: readonly Subject[] = [
     kind: 'Restore',
     spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
     effect: async (restore: StoredObject<'Restore'>) => [
-      await protectionProblems(
-        WITH_CLIENT_CERTIFICATES as never,
-        restore.metadata,
-        {} as never,
-        restore.spec,
-      ),
+      acceptedKinds(consentOf(null, restore, {})),
       databaseKeyOf(restore),
       observeRestores(TWO_STORAGES as never, restore, {} as State, [restore]),
     ],

@@ -71,6 +71,7 @@ export const TOKENS = routes('access', {
   createToken: {
     route: 'POST tokens',
     summary: 'Create an API token; it is shown only once',
+    loses: [],
     role: 'admin',
     body: NEW_TOKEN,
     responses: { 200: ['The token', object({ id: text, token: text, expiresAt })] },
@@ -85,12 +86,14 @@ export const TOKENS = routes('access', {
   revokeToken: {
     route: 'DELETE tokens/{id}',
     summary: 'Revoke a token with its sessions, or one session',
+    loses: [],
     role: 'admin',
     responses: { 204: ['Gone'] },
   },
   createJoinToken: {
     route: 'POST join-tokens',
     summary: 'Create a one-time join token',
+    loses: [],
     role: 'admin',
     body: JOIN,
     optionalBody: true,
@@ -115,6 +118,7 @@ export const SESSIONS = routes('access', {
   signIn: {
     route: 'POST session',
     summary: 'Start a browser session',
+    loses: [],
     role: 'anyone',
     audit: 'sign-in',
     body: SIGN_IN,
@@ -123,6 +127,7 @@ export const SESSIONS = routes('access', {
   signOut: {
     route: 'DELETE session',
     summary: 'End the browser session',
+    loses: [],
     role: 'viewer',
     scope: 'handler',
     audit: 'sign-in',
@@ -131,6 +136,7 @@ export const SESSIONS = routes('access', {
   createSignInLink: {
     route: 'POST sign-in-links',
     summary: 'Create a single-use console link with the rights of the bearer token',
+    loses: [],
     role: 'viewer',
     scope: 'handler',
     audit: 'sign-in',

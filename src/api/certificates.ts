@@ -51,6 +51,7 @@ export const CERTIFICATES = routes('access', {
   issueClientCertificate: {
     route: `POST ${DATABASE}/client-certificates`,
     summary: 'Issue a client certificate for a user',
+    loses: [],
     role: 'admin',
     tag: 'MongoDB',
     body: REQUEST,
@@ -65,6 +66,7 @@ export const CERTIFICATES = routes('access', {
   rotateCertificateAuthority: {
     route: 'POST ca/rotation',
     summary: 'Start a rotation of the control-plane CA, or make the new CA the issuer',
+    loses: [],
     role: 'admin',
     body: STEP,
     responses: { 200: ['The state of the rotation', caStatus] },
@@ -79,6 +81,7 @@ export const CERTIFICATES = routes('access', {
   rotateDatabaseCertificateAuthority: {
     route: `POST ${DATABASE}/ca/rotation`,
     summary: 'Start a rotation of a database’s CA, or make the new CA the issuer',
+    loses: [],
     role: 'admin',
     tag: 'MongoDB',
     body: STEP,

@@ -36,6 +36,7 @@ export const CONNECTIONS = routes('MongoDB', {
   readConnectionWithPassword: {
     route: `POST ${DATABASE}/connection`,
     summary: 'Get a connection string with a user’s password',
+    loses: [],
     role: 'admin',
     audit: 'secret-read',
     body: z.strictObject({ user }),
@@ -44,6 +45,7 @@ export const CONNECTIONS = routes('MongoDB', {
   resetPassword: {
     route: 'POST namespaces/{ns}/mongodbusers/{name}/password',
     summary: 'Replace a user’s password with a given or generated one',
+    loses: [],
     role: 'operator',
     tag: 'MongoDBUser',
     body: RESET,

@@ -129,6 +129,7 @@ export const EXTERNAL = routes('MongoDB', {
   discoverReplicaSet: {
     route: 'POST namespaces/{ns}/discoveries',
     summary: 'Inspect an external replica set',
+    loses: [],
     role: 'operator',
     // The control plane connects to addresses that the caller names, so a role in one namespace is not enough.
     scope: 'cluster',
@@ -138,6 +139,7 @@ export const EXTERNAL = routes('MongoDB', {
   inspectSource: {
     route: 'POST namespaces/{ns}/inspections',
     summary: 'Inspect the source of a migration',
+    loses: [],
     role: 'operator',
     scope: 'cluster',
     body: inspectionRequest,

@@ -107,6 +107,7 @@ export const INCIDENTS = routes('Incident', {
   acknowledgeIncident: {
     route: 'POST namespaces/{ns}/incidents/{name}/acknowledge',
     summary: 'Acknowledge an incident, which stops its reminders until it becomes worse',
+    loses: [],
     role: 'operator',
     body: z.strictObject({ note: comment }),
     optionalBody: true,
@@ -123,6 +124,7 @@ export const INCIDENTS = routes('Incident', {
     route: `PUT ${DATABASE}/silence`,
     tag: 'MongoDB',
     summary: "Stop the notifications about a database's problems for a time",
+    loses: [],
     role: 'operator',
     body: z.strictObject({
       duration: z.string({ error }).refine(silenceMillis, { error }).describe('From 1m to 30d.'),
@@ -134,6 +136,7 @@ export const INCIDENTS = routes('Incident', {
     route: `DELETE ${DATABASE}/silence`,
     tag: 'MongoDB',
     summary: 'End the silence of a database',
+    loses: [],
     role: 'operator',
     responses: { 204: ['It is not silenced'] },
   },

@@ -139,6 +139,7 @@ export const MAINTENANCE = routes('maintenance', {
   createMaintenance: {
     route: 'POST maintenance/tasks',
     summary: 'Request locks on hosts, nodes or disks',
+    loses: [],
     role: 'operator',
     body: TASK,
     responses: { 201: ['The task with its granted and pending actions', task] },
@@ -146,6 +147,7 @@ export const MAINTENANCE = routes('maintenance', {
   explainMaintenance: {
     route: 'POST maintenance/explain',
     summary: 'Preview which actions would be granted',
+    loses: [],
     role: 'viewer',
     audit: 'none',
     body: TASK,
@@ -170,6 +172,7 @@ export const MAINTENANCE = routes('maintenance', {
   refreshMaintenance: {
     route: 'POST maintenance/tasks/{name}/refresh',
     summary: 'Retry pending actions',
+    loses: [],
     role: 'operator',
     polled: true,
     responses: { 200: ['The task', task] },
@@ -177,6 +180,7 @@ export const MAINTENANCE = routes('maintenance', {
   completeMaintenance: {
     route: 'POST maintenance/tasks/{name}/complete',
     summary: 'Release the given locks atomically',
+    loses: [],
     role: 'operator',
     body: COMPLETE,
     responses: {
@@ -186,6 +190,7 @@ export const MAINTENANCE = routes('maintenance', {
   extendMaintenance: {
     route: 'POST maintenance/tasks/{name}/extend',
     summary: 'Extend the given locks atomically',
+    loses: [],
     role: 'operator',
     body: EXTEND,
     responses: { 200: ['The task', task] },
@@ -193,12 +198,14 @@ export const MAINTENANCE = routes('maintenance', {
   withdrawMaintenance: {
     route: 'POST maintenance/tasks/{name}/withdraw',
     summary: 'Cancel pending actions and keep granted locks',
+    loses: [],
     role: 'operator',
     responses: { 200: ['The remaining task, or null', object({ task: task.nullable() })] },
   },
   progressMaintenance: {
     route: 'POST maintenance/tasks/{name}/progress',
     summary: 'Report drain progress',
+    loses: [],
     role: 'operator',
     audit: 'none',
     body: PROGRESS,
@@ -207,12 +214,14 @@ export const MAINTENANCE = routes('maintenance', {
   dropMaintenance: {
     route: 'DELETE maintenance/tasks/{name}',
     summary: 'Delete the task and release its locks',
+    loses: [],
     role: 'operator',
     responses: { 204: ['Deleted'] },
   },
   switchMaintenance: {
     route: 'PUT maintenance/switch',
     summary: 'Switch new grants off or on; existing locks are kept',
+    loses: [],
     role: 'admin',
     body: SWITCH,
     responses: { 200: ['The new setting', setting] },
@@ -240,6 +249,7 @@ export const MAINTENANCE = routes('maintenance', {
   pushTopologyHealth: {
     route: 'POST topologies/{name}/health',
     summary: 'Report the health of a topology’s nodes, disks and virtual disks',
+    loses: [],
     role: 'operator',
     audit: 'none',
     tag: 'Topology',

@@ -34,6 +34,7 @@ export function mcpTransport(write: boolean) {
       route: `POST ${path}`,
       id: `sendMcpMessage${suffix}`,
       summary: `${write ? 'Read and change' : 'Read'} data over MCP`,
+      loses: [],
       body: messageSchema,
       responses: {
         200: ['A JSON-RPC response, or an event stream that ends with it', messageSchema],
@@ -45,6 +46,7 @@ export function mcpTransport(write: boolean) {
       route: `DELETE ${path}`,
       id: `endMcpSession${suffix}`,
       summary: 'End an MCP session',
+      loses: [],
       responses: { 204: ['Ended'] },
     },
     openStream: {

@@ -146,6 +146,7 @@ export const NOTIFICATIONS = routes('NotificationDestination', {
   setNotificationDestination: {
     route: 'PUT notification-destinations/{name}',
     summary: 'Create or replace a notification destination',
+    loses: [],
     role: 'admin',
     body: destinationFields,
     responses: { 200: ['The destination', destination] },
@@ -153,12 +154,14 @@ export const NOTIFICATIONS = routes('NotificationDestination', {
   deleteNotificationDestination: {
     route: 'DELETE notification-destinations/{name}',
     summary: 'Delete a notification destination and its undelivered notifications',
+    loses: [],
     role: 'admin',
     responses: { 204: ['Gone'] },
   },
   testNotificationDestination: {
     route: 'POST notification-destinations/{name}/test',
     summary: 'Send a test notification',
+    loses: [],
     role: 'admin',
     responses: { 200: ['The result', testResult] },
   },

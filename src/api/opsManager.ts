@@ -14,6 +14,7 @@ import { type DeepReadonly, labelText, someText } from '../model/schema/fields.t
 import { automationStatusSchema } from './automationStatus.ts';
 import type { Contract } from './client.ts';
 import { discoveryReport, discoveryRequest } from './external.ts';
+import { acceptLoss, DELETION_LOSSES, WRITE_LOSSES } from './losses.ts';
 import { objectOf } from './objects.ts';
 import type { Values } from './rest.ts';
 import { choiceParameter, routes, textParameter } from './route.ts';
@@ -88,6 +89,7 @@ export function projectObjectRoutes<Kind extends string, Body extends z.ZodType>
       route: `PUT ${path}`,
       id: kind === 'Operation' ? 'createOperation' : `apply${kind}`,
       summary: `Store a ${kind}`,
+      loses: WRITE_LOSSES[kind] ?? [],
       role: 'operator',
       body,
       responses,
@@ -96,10 +98,12 @@ export function projectObjectRoutes<Kind extends string, Body extends z.ZodType>
       route: `DELETE ${path}`,
       id: `delete${kind}`,
       summary: `Delete a ${kind}`,
+      loses: DELETION_LOSSES[kind] ?? [],
       role: 'operator',
       query: {
         keepFiles: choiceParameter(['true', 'false']),
         discardUndo: choiceParameter(['true', 'false']),
+        acceptLoss,
       },
       responses: { ...responses, 204: ['Gone'] },
     },
@@ -121,6 +125,7 @@ export const PROJECT = routes('Project', {
   cancel: {
     route: 'POST belay/cancellations',
     summary: 'Cancel an operation or a backup',
+    loses: [],
     role: 'operator',
     body: cancelSchema,
     responses: {
@@ -151,6 +156,7 @@ export const PROJECT = routes('Project', {
   resolveDataSource: {
     route: 'POST belay/dataSource',
     summary: 'Choose and import the backup that a new database starts from',
+    loses: [],
     role: 'operator',
     polled: true,
     query: { emptyVolumes: textParameter('true: the volumes of the existing database are empty') },
@@ -160,6 +166,7 @@ export const PROJECT = routes('Project', {
   discoverReplicaSet: {
     route: 'POST belay/discoveries',
     summary: 'Inspect the replica set of spec.adoption, before its pods are created',
+    loses: [],
     role: 'operator',
     polled: true,
     body: discoveryRequest,
@@ -168,6 +175,7 @@ export const PROJECT = routes('Project', {
   grantDisruption: {
     route: 'POST belay/disruptions',
     summary: 'Ask before pods are deleted or evicted',
+    loses: [],
     role: 'operator',
     polled: true,
     body: disruptionRequest,
@@ -176,6 +184,7 @@ export const PROJECT = routes('Project', {
   reportRisks: {
     route: 'PUT belay/risks',
     summary: 'Report the risks seen in Kubernetes, for warnings and notifications',
+    loses: [],
     role: 'operator',
     body: z.object({
       risks: risksSchema,
@@ -197,6 +206,7 @@ export const PROJECT = routes('Project', {
 export const IMPORT_RECORD = {
   route: 'POST /belay/recoveryRecords',
   summary: 'Recreate a project from its recovery record',
+  loses: [],
   role: 'operator',
   body: z.strictObject({ record: text }),
   responses: { 200: ['The project', object({ id: text, imported: flag })] },

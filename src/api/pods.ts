@@ -25,6 +25,7 @@ export const PODS = routes('Host', {
   registerPodAgent: {
     route: 'POST /agents/api/belay/v1/register',
     summary: 'Exchange the agent key of a project for the certificate of an agent in a pod',
+    loses: [],
     role: 'anyone',
     // An agent that cannot reach the channel registers repeatedly, which must not displace the records of changes.
     audit: 'sign-in',

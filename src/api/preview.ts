@@ -1,6 +1,7 @@
 /** The response to `dryRun=plan`. */
 
 import { z } from 'zod';
+import { losses } from './losses.ts';
 import { flag, integer, list, named, number, object, text } from './schema.ts';
 
 export const warning = named('Warning', {
@@ -47,6 +48,7 @@ export const plan = named('Plan', {
   deletes: text
     .exactOptional()
     .describe('The backups and times that retention deletes after the change, unless that is confirmed.'),
+  losses,
   changes: list(object({ path: text, from: z.unknown(), to: z.unknown() })),
   steps: list(step),
   refusals: list(object({ by: text, detail: text, fix: text })),

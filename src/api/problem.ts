@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { losses } from './losses.ts';
 import { integer, list, named, object, text } from './schema.ts';
 
 /** An error as problem+json (RFC 9457). */
@@ -12,5 +13,6 @@ export const problem = named('Problem', {
   errors: list(object({ path: text, message: text }))
     .exactOptional()
     .describe('Validation errors in the document.'),
+  losses,
 });
 export type ProblemDocument = z.output<typeof problem>;

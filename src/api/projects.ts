@@ -35,6 +35,7 @@ export const API_KEYS = routes('access', {
   createApiKey: {
     route: 'POST api-keys',
     summary: 'Create a key for the Ops Manager API; the private key is shown only once',
+    loses: [],
     role: 'admin',
     body: NEW_KEY,
     responses: { 200: ['The key', object({ ...key, privateKey: text })] },
@@ -48,6 +49,7 @@ export const API_KEYS = routes('access', {
   revokeApiKey: {
     route: 'DELETE api-keys/{id}',
     summary: 'Revoke a key of the Ops Manager API by its public key',
+    loses: [],
     role: 'admin',
     responses: { 204: ['Revoked'] },
   },

@@ -135,6 +135,7 @@ export const QUERIES = routes('monitoring', {
   killOp: {
     route: `POST ${DATABASE}/current-ops/{id}/kill`,
     summary: "Kill an application's operation or idle transaction",
+    loses: [],
     role: 'operator',
     responses: { 200: ['Unless it has ended, the operation ends at its next interruption point', killedOp] },
   },

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { labelText, nameText, wholeNumber } from '../model/schema/fields.ts';
+import { acceptLoss } from './losses.ts';
 import { routes } from './route.ts';
 import { flag, json, list, named, object, text, timestamp } from './schema.ts';
 
@@ -64,6 +65,8 @@ export const RECOVERY = routes('BackupStorage', {
   recoverDatabase: {
     route: 'POST namespaces/{ns}/backupstorages/{name}/recover',
     summary: 'Create a lost database again, with its spec, users, CA and latest data',
+    loses: ['writes', 'protection'],
+    query: { acceptLoss },
     // A recovery stores passwords and a CA's key.
     role: 'admin',
     body: REQUEST,
@@ -79,6 +82,7 @@ export const RECOVERY = routes('BackupStorage', {
   approveStorage: {
     route: 'POST namespaces/{ns}/backupstorages/{name}/approval',
     summary: 'Let a storage get secrets, with its current location and password',
+    loses: [],
     role: 'admin',
     responses: { 200: ['Approved', storageApproval] },
   },

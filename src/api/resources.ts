@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { MIB } from '../base/units.ts';
 import { KINDS } from '../model/kinds/registry.ts';
+import { acceptLoss, DELETION_LOSSES, losses, WRITE_LOSSES } from './losses.ts';
 import { type ApiObject, anyDocument, documentTypes, listOf, objectOf } from './objects.ts';
 import { plan, warning } from './preview.ts';
 import {
@@ -39,8 +40,10 @@ const WRITE = {
   deleteBackups: flagParameter(
     'true: confirm a change of spec.backup that deletes backups or restorable times',
   ),
+  acceptLoss,
 };
-const writeQuery = (kind: string) => (kind === 'MongoDB' ? WRITE : { dryRun }) as typeof WRITE;
+const writeQuery = (kind: string) =>
+  (kind === 'MongoDB' ? WRITE : { dryRun, ...(kind === 'Restore' && { acceptLoss }) }) as typeof WRITE;
 const IF_MATCH = { 'If-Match': 'Required resourceVersion, or * for any existing object' };
 const keepBackups = flagParameter('true: leave the backup files on the storage');
 const KEEP = {
@@ -50,10 +53,11 @@ const KEEP = {
 };
 
 const UNDO = { discardUndo: flagParameter('true: also delete the replaced data that an undo needs') };
-const DELETION_QUERIES: Readonly<Record<string, Partial<typeof KEEP & typeof UNDO>>> = {
-  MongoDB: KEEP,
-  Backup: { keepBackups },
-  Restore: UNDO,
+const LOSSES = { dryRun, acceptLoss };
+const DELETION_QUERIES: Readonly<Record<string, Partial<typeof KEEP & typeof UNDO & typeof LOSSES>>> = {
+  MongoDB: { ...KEEP, ...LOSSES },
+  Backup: { keepBackups, ...LOSSES },
+  Restore: { ...UNDO, ...LOSSES },
 };
 
 const DELETES: Readonly<Record<string, string>> = {
@@ -88,6 +92,7 @@ const applied = object({
   name: object({ kind: text, namespace: text, name: text }).nullable(),
   objects: list(z.union(KINDS.map(({ kind }) => objectOf(kind)))),
   warnings: list(warning),
+  losses,
   deletes: text
     .optional()
     .describe('The backups and times that retention deletes after the change, unless that is confirmed.'),
@@ -111,6 +116,7 @@ export const RESOURCES = routes('documents', {
   apply: {
     route: 'POST apply',
     summary: 'Create or update an object of any supported API version',
+    loses: [...new Set(Object.values(WRITE_LOSSES).flat())],
     role: 'operator',
     scope: 'handler',
     query: { namespace: textParameter('Default namespace'), ...WRITE },
@@ -145,6 +151,7 @@ export function collectionRoutes<Kind extends string, Plural extends string>(kin
       id: `create${kind}`,
       summary:
         kind === 'Operation' ? 'Create an operation; the name is generated if omitted' : `Create a ${kind}`,
+      loses: WRITE_LOSSES[kind] ?? [],
       role: 'operator',
       query: writeQuery(kind),
       body: component<unknown>(kind),
@@ -196,6 +203,7 @@ export function objectRoutes<Kind extends string, Path extends string>(kind: Kin
       route: `PUT ${path}`,
       id: `replace${kind}${suffix}`,
       summary: `Create or replace a ${kind}; a given resourceVersion must be current`,
+      loses: WRITE_LOSSES[kind] ?? [],
       role: 'operator',
       query: writeQuery(kind),
       headers: { ...IF_MATCH, 'If-None-Match': '*: only create' },
@@ -208,6 +216,7 @@ export function objectRoutes<Kind extends string, Path extends string>(kind: Kin
       route: `PATCH ${path}`,
       id: `patch${kind}${suffix}`,
       summary: `Update a ${kind} with a JSON merge patch (RFC 7386)`,
+      loses: WRITE_LOSSES[kind] ?? [],
       role: 'operator',
       query: writeQuery(kind),
       headers: IF_MATCH,
@@ -219,10 +228,15 @@ export function objectRoutes<Kind extends string, Path extends string>(kind: Kin
       route: `DELETE ${path}`,
       id: `delete${kind}${suffix}`,
       summary: `Delete a ${kind}${DELETES[kind] ?? ''}`,
+      loses: DELETION_LOSSES[kind] ?? [],
       role: 'operator',
       query: DELETION_QUERIES[kind] ?? {},
       headers: IF_MATCH,
-      responses: { 202: ['In progress', objectOf(kind)], 204: ['Gone'] },
+      responses: {
+        200: ['The losses, for a dry run', plan],
+        202: ['In progress', objectOf(kind)],
+        204: ['Gone'],
+      },
     },
   });
 }

@@ -1,6 +1,8 @@
 /** The declaration of a route. Authorization, validation, OpenAPI and the types of handlers and clients derive from it. */
+
 import { z } from 'zod';
 import type { Role } from '../base/access.ts';
+import type { LossKind } from '../base/lossKinds.ts';
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
 
@@ -11,6 +13,8 @@ export interface Route {
   readonly id?: string;
   readonly tag?: string;
   readonly summary: string;
+  /** The kinds that `lossesOf` can list for a request. Every route but a GET must declare them. */
+  readonly loses?: readonly LossKind[];
   /** The minimum role; `anyone` needs no token. A dry run needs only `viewer`. */
   readonly role: Role | 'anyone';
   /**
@@ -41,7 +45,11 @@ export interface Route {
   readonly responses: Readonly<Record<number, readonly [description: string, schema?: z.ZodType]>>;
 }
 
-export type Routes = Readonly<Record<string, Route>>;
+/** A changing route without `loses` does not compile. */
+export type DeclaredRoute = Route &
+  ({ readonly route: `GET ${string}` } | { readonly loses: readonly LossKind[] });
+
+export type Routes = Readonly<Record<string, DeclaredRoute>>;
 
 /** Declares a table of routes, with their default tag in OpenAPI. */
 export const routes = <const Table extends Routes>(tag: string, table: Table): Table =>

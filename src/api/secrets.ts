@@ -37,6 +37,7 @@ export const SECRETS = routes('Secret', {
   replaceSecret: {
     route: 'PUT namespaces/{ns}/secrets/{name}',
     summary: 'Create or replace a v1 Secret',
+    loses: [],
     role: 'operator',
     body: anyDocument,
     documentTypes,
@@ -45,6 +46,7 @@ export const SECRETS = routes('Secret', {
   deleteSecret: {
     route: 'DELETE namespaces/{ns}/secrets/{name}',
     summary: 'Delete a secret',
+    loses: [],
     role: 'operator',
     responses: { 204: ['Gone'] },
   },

@@ -53,6 +53,7 @@ export const STATE = routes('StateSchedule', {
   setStateSchedule: {
     route: 'PUT state-schedule',
     summary: 'Back up the control plane to a BackupStorage, now and on a schedule',
+    loses: [],
     role: 'admin',
     body: settings,
     responses: { 200: ['The schedule', schedule] },
@@ -60,6 +61,7 @@ export const STATE = routes('StateSchedule', {
   deleteStateSchedule: {
     route: 'DELETE state-schedule',
     summary: "Stop the control plane's backups, and keep the stored ones",
+    loses: [],
     role: 'admin',
     responses: { 204: ['Gone'] },
   },

@@ -1,3 +1,4 @@
+import type { Loss } from './lossKinds.ts';
 import { formatCount } from './units.ts';
 
 /**
@@ -18,6 +19,8 @@ export interface BelayErrorOptions {
   /** What the reader can do about it: one imperative sentence. */
   readonly fix?: string | undefined;
   readonly problems?: readonly Problem[];
+  /** What the refused request would lose. */
+  readonly losses?: readonly Loss[] | undefined;
   readonly cause?: unknown;
 }
 
@@ -27,6 +30,7 @@ export class BelayError extends Error {
   readonly retry: RetryClass;
   readonly fix: string | undefined;
   readonly problems: readonly Problem[];
+  readonly losses: readonly Loss[] | undefined;
 
   constructor(code: string, message: string, options: BelayErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
@@ -35,6 +39,7 @@ export class BelayError extends Error {
     this.retry = options.retry ?? 'later';
     this.fix = options.fix;
     this.problems = options.problems ?? [];
+    this.losses = options.losses;
   }
 }
 

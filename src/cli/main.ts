@@ -32,13 +32,13 @@ export async function run(argv: readonly string[], io: Io): Promise<number> {
 
 /** Prints the error's code, message and fix, as JSON under `-o json`. */
 function printError(error: BelayError, argv: readonly string[], io: Io): void {
-  const { code, message, fix, problems } = error;
+  const { code, message, fix, problems, losses } = error;
   const json = argv.some(
     (word, at) =>
       /^(-o|--output)=?json$/.test(word) || (/^(-o|--output)$/.test(word) && argv[at + 1] === 'json'),
   );
   if (json) {
-    io.err(`${inBlock(JSON.stringify({ code, detail: message, fix, errors: problems }))}\n`);
+    io.err(`${inBlock(JSON.stringify({ code, detail: message, fix, errors: problems, losses }))}\n`);
     return;
   }
   io.err(`error ${code}: ${inBlock(message)}\n`);

@@ -44,8 +44,9 @@ export const storedArchive: OplogMethod = {
       (term, { end }) => Math.max(term, Number(end.term)),
       0,
     );
-    const hasBase = backups.some(({ snapshot }) => snapshot?.source.continuous);
-    return { highestTerm, ...(hasBase && { archiveRanges: await rangesOfArchive(files, listed, fork) }) };
+    // Even a directory without backups has its ranges listed, because a continuation in another one may need its oplog.
+    const hasArchive = listed.length > 0 || backups.some(({ snapshot }) => snapshot?.source.continuous);
+    return { highestTerm, ...(hasArchive && { archiveRanges: await rangesOfArchive(files, listed, fork) }) };
   },
 
   async filesAfter(files, { replicaSet, password, damaged = [] }, from) {

@@ -1,6 +1,8 @@
 /** The class with which features declare their commands. */
-import { Command, Option } from 'commander';
+
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { usage } from '../../base/error.ts';
+import { isLossKind, LOSS_KINDS, type LossKind } from '../../base/lossKinds.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
 import type { Io } from './io.ts';
 import { type Action, type Options, timeOption } from './options.ts';
@@ -40,6 +42,20 @@ export class CliCommand extends Command {
   waits(what: string, timeout: string): this {
     return this.option('--no-wait', `do not wait for ${what}`).addOption(
       timeOption('--timeout <duration>', 'maximum time to wait', timeout),
+    );
+  }
+
+  /** Adds `--accept-loss`, for the kinds that the command can be refused for. */
+  acceptsLosses(...kinds: readonly LossKind[]): this {
+    const parse = (value: string, previous: readonly LossKind[] = []): readonly LossKind[] => {
+      const words = value.split(',');
+      if (words.every(isLossKind)) return [...previous, ...words];
+      throw new InvalidArgumentError(`Expected a comma-separated list of ${LOSS_KINDS.join(', ')}.`);
+    };
+    return this.option(
+      '--accept-loss <kinds>',
+      `accept a loss that the command is not for: ${kinds.join(', ')}`,
+      parse,
     );
   }
 

@@ -127,7 +127,15 @@ export function jobDocument(
   };
 }
 
-export async function create({ client, namespace }: Context, body: Loose): Promise<ApiObject> {
+export async function create(
+  { client, namespace }: Context,
+  body: Loose,
+  acceptLoss?: string,
+): Promise<ApiObject> {
   const { plural } = await kindOf(String(body['kind']));
-  return client.call('POST namespaces/{ns}/{plural}', { params: { ns: namespace, plural }, body });
+  return client.call('POST namespaces/{ns}/{plural}', {
+    params: { ns: namespace, plural },
+    body,
+    query: { acceptLoss },
+  });
 }

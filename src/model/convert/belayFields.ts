@@ -35,6 +35,7 @@ export const FORWARDED_FIELDS = {
     },
   },
   deletionProtection: everywhere('refuses the deletion of the database'),
+  acceptLoss: withBelay('[accepts what a change loses](losses.md)'),
   paused: withBelay('Belay makes no changes'),
   suspend: withBelay('stops the processes and keeps their data'),
   initialSync: withBelay(

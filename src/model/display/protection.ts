@@ -14,6 +14,14 @@ export interface Protection {
 /** BackupReady is False with these reasons although nothing has failed. */
 const STARTING: readonly string[] = ['Starting', 'WaitingForBase'];
 
+/** The condition BackupReady, if it shows a failure. */
+export const backupFailureOf = (
+  conditions: MongoDBStatus['conditions'] = [],
+): MongoDBStatus['conditions'][number] | undefined =>
+  conditions.find(
+    (each) => each.type === 'BackupReady' && isProblem(each) && !STARTING.includes(each.reason),
+  );
+
 const unprotected = (message: string): Protection => ({ label: 'Not protected', until: null, message });
 
 /** Whether a proof or a drill vouches for the newest backup. */
@@ -36,8 +44,8 @@ export function evidenceOf({ backup, drills }: Partial<MongoDBStatus>): Omit<Pro
 export function protectionOf(status: Partial<MongoDBStatus> = {}): Protection {
   const { backup, conditions = [] } = status;
   if (backup === undefined) return unprotected('backups are not configured');
-  const ready = conditions.find(({ type }) => type === 'BackupReady');
-  if (ready && isProblem(ready) && !STARTING.includes(ready.reason)) return unprotected(ready.message);
+  const failure = backupFailureOf(conditions);
+  if (failure) return unprotected(failure.message);
   const withoutBase = status.problems?.find(({ code }) => code === 'ArchiveWithoutBase');
   // After a recovery, a continuation can be the only backup.
   if (backup.lastSuccessful === undefined && backup.latestPosition === undefined)

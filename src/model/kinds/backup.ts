@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import {
   type DeepReadonly,
-  durationText,
+  durationWithin,
   nameText,
   objectReference,
   timestampText,
@@ -25,7 +25,7 @@ const backupSpec = z.strictObject({
     .optional()
     .describe("Compression method. Defaults to the database's setting."),
   schedule: z.string().optional().describe('Schedule that created the backup. Absent for on-demand backups.'),
-  expireAfter: durationText()
+  expireAfter: durationWithin('1s', '36500d')
     .optional()
     .describe('Retention period after the backup completes, such as "30d".'),
 });

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { DEFAULT_SERIES } from '../mongodb/series.ts';
 import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../schema/fields.ts';
 import { envelope } from '../schema/meta.ts';
+import { acceptLossField } from './acceptLoss.ts';
 import { adoptionSchema, replicaSetNameSchema } from './adoption.ts';
 import { dataSourceFieldSchema } from './dataSource.ts';
 import { connectivitySchema } from './horizons.ts';
@@ -175,6 +176,7 @@ const common = {
     .boolean()
     .optional()
     .describe('Refuse the deletion of the database while this is true.'),
+  acceptLoss: acceptLossField,
   suspend: z.boolean().default(false).describe('Stop all members and keep their volumes and credentials.'),
   paused: z
     .boolean()

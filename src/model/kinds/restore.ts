@@ -8,6 +8,7 @@ import {
   timestampText,
 } from '../schema/fields.ts';
 import { commonStatus, envelope } from '../schema/meta.ts';
+import { acceptLossField } from './acceptLoss.ts';
 import { fallbackField, oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
 import { oplogFileSchema } from './oplogFile.ts';
 import { allowLessProtectionField } from './protection.ts';
@@ -42,6 +43,7 @@ const restoreSpec = z.strictObject({
   pauseExpiry: pauseExpiryField,
   fallback: fallbackField,
   allowLessProtection: allowLessProtectionField,
+  acceptLoss: acceptLossField,
   keepFor: durationWithin('0s', '365d')
     .optional()
     .describe(

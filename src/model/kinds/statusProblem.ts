@@ -35,6 +35,7 @@ export const remedySchema = z.strictObject({
   restore: z.string().optional().describe('Restore to act on.'),
   operation: z.string().optional().describe('Operation to cancel.'),
   keepBackups: z.boolean().optional().describe('Whether the deletion keeps the backups.'),
+  acceptLoss: z.string().optional().describe('The kind of loss that the deletion must accept.'),
 });
 export type RemedyStatus = DeepReadonly<z.output<typeof remedySchema>>;
 

@@ -61,7 +61,7 @@ type Action =
   | { readonly action: 'ResumeAdoption' }
   | { readonly action: 'RestartMigration' }
   | { readonly action: 'ForceCutover' }
-  | { readonly action: 'DeleteDatabase'; readonly keepBackups?: boolean };
+  | { readonly action: 'DeleteDatabase'; readonly keepBackups?: boolean; readonly acceptLoss?: 'writes' };
 
 /** The description is an imperative clause that starts with its condition, if any, and contains no command. */
 export type Remedy = Action & {
@@ -273,7 +273,14 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
     case 'ForceCutover':
       return belay(namespace, 'cutover', name, '--force');
     case 'DeleteDatabase':
-      return belay(namespace, 'delete', 'mongodb', name, ...(remedy.keepBackups ? ['--keep-backups'] : []));
+      return belay(
+        namespace,
+        'delete',
+        'mongodb',
+        name,
+        ...(remedy.keepBackups ? ['--keep-backups'] : []),
+        ...(remedy.acceptLoss ? ['--accept-loss', remedy.acceptLoss] : []),
+      );
   }
 }
 

@@ -63,7 +63,7 @@ async function removeDeployment(
   // The resource may have lost its protection since the last reconcile.
   if (stored.config.belay?.spec?.deletionProtection) {
     await writer.publish(
-      merge(stored.config, { belay: { restored: null, spec: { deletionProtection: null } } }),
+      merge(stored.config, { belay: { restored: null, spec: { deletionProtection: false } } }),
       stored,
     );
     stored = await project.read();

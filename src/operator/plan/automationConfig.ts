@@ -292,5 +292,6 @@ export const withoutDeployment = (
   sharding: [],
   roles: [],
   auth: { ...current.auth, usersWanted: isBelay && !deleteData ? retainedUsers(current) : [] },
-  belay: isBelay && deleteData ? { deleteData } : undefined,
+  // Only the operator sees the claims, and it keeps them while they have unarchived writes.
+  belay: isBelay && deleteData ? { deleteData, spec: { acceptLoss: ['writes/claims-deleted'] } } : undefined,
 });

@@ -34,6 +34,7 @@ const RECORDED_FIELDS = new Set([
   'keepBackups',
   'deleteBackups',
   'discardUndo',
+  'acceptLoss',
 ]);
 const DENIALS = new Set([401, 403, 429]);
 

@@ -123,6 +123,7 @@ function operation(route: Endpoint, share: Share, named: Record<string, Json>): 
     tags: [route.tag],
     summary: route.summary,
     'x-belay-role': role,
+    ...(route.loses?.length && { 'x-belay-loses': route.loses }),
     ...(role === 'anyone' ? { security: [] } : { 'x-belay-scope': scopeOf(route) }),
     ...(parameters.length > 0 && { parameters }),
     ...(body && {

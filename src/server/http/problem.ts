@@ -41,7 +41,7 @@ export function problemDocument(failure: unknown, log: Log, id: string): Problem
   const status = STATUS[error.code] ?? (error.retry === 'never' ? 400 : 503);
   const original = error.cause instanceof Error ? error.cause : error;
   if (status === 500) log.error('request failed', { id, error: original.message, stack: original.stack });
-  const { code, message, fix, problems } =
+  const { code, message, fix, problems, losses } =
     status === 500 ? permanent('Internal', `unexpected failure; see the log for ${id}`) : error;
   return {
     type: 'about:blank',
@@ -51,6 +51,7 @@ export function problemDocument(failure: unknown, log: Log, id: string): Problem
     detail: message,
     ...(fix === undefined ? {} : { fix }),
     ...(problems.length === 0 ? {} : { errors: problems }),
+    ...(losses && { losses }),
   };
 }
 

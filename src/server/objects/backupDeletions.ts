@@ -1,8 +1,9 @@
-/** Refuses the deletions that would cost a database its backups, and says which times the others lose. */
+/** Refuses the deletion of a backup, a storage or a secret that is in use. */
 
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
-import { type BelayError, malformed, refused } from '../../base/error.ts';
+import { malformed, refused } from '../../base/error.ts';
+import { acceptedKinds } from '../../base/losses.ts';
 import type { Millis } from '../../base/units.ts';
 import { listAll } from '../../engine/listAll.ts';
 import {
@@ -12,8 +13,7 @@ import {
   type Store,
   type StoredObject,
 } from '../../engine/store.ts';
-import { refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
-import { destinationStorages, windowOf } from '../../model/kinds/recoveryWindow.ts';
+import { windowOf } from '../../model/kinds/recoveryWindow.ts';
 import type { Named } from '../../mongodb/effects/core/objectIndex.ts';
 import {
   type BackupObject,
@@ -25,7 +25,7 @@ import {
   storageNamesOf,
 } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { keySecretsOf, passwordSecretOf } from '../../mongodb/effects/protection/backup/storage/storages.ts';
-import { backupsLostWith, lostTimeText, timesLostWith } from '../../mongodb/plan/preview/lostTime.ts';
+import { backupsLostWith } from '../../mongodb/plan/preview/lostTime.ts';
 import { isUnfinished } from '../../mongodb/plan/protection/backup/catalog/backups.ts';
 import { isSound } from '../../mongodb/plan/protection/backup/catalog/proofs.ts';
 import { timeOf } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
@@ -35,19 +35,20 @@ import {
 } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 import { backupsOn } from './backups.ts';
+import type { Deletion } from './losses.ts';
 
 /** Refuses a deletion that would lose a backup in use. Returns what the choice about the backups adds to the deletion. */
 export async function backupDeletion(
   { store, clock }: Pick<ApiDeps, 'store' | 'clock'>,
   object: StoredObject,
-  { keepBackups: keep, deleteBackups }: { readonly keepBackups?: boolean; readonly deleteBackups?: boolean },
+  deletion: Deletion,
 ): Promise<ObjectChange> {
+  const { keepBackups: keep, deleteBackups } = deletion;
   const { kind, metadata } = object;
   if (keep && kind !== 'MongoDB' && kind !== 'Backup')
     throw malformed('keepBackups is for the kinds MongoDB and Backup');
   if (kind === 'BackupStorage') await refuseUsedStorage(store, object);
   if (isKind(object, 'MongoDB')) {
-    if (!keep && !deleteBackups) refuseUnsavedWrites(object);
     const {
       [KEEP_BACKUPS_ANNOTATION]: kept,
       [AWAIT_ARCHIVE_ANNOTATION]: awaited,
@@ -57,7 +58,9 @@ export async function backupDeletion(
     const byDefault = metadata.deletionTimestamp === null || kept !== undefined;
     // Kubernetes stops the pods itself, so nothing could be archived afterwards.
     const canWait = windowOf(object.spec) !== undefined && object.spec.kubernetes === undefined;
-    const awaits = !keep && (metadata.deletionTimestamp === null ? canWait : awaited !== undefined);
+    const awaits =
+      !acceptedKinds(deletion).includes('writes') &&
+      (metadata.deletionTimestamp === null ? canWait : awaited !== undefined);
     if (keep || (byDefault && !deleteBackups))
       return {
         annotations: {
@@ -78,11 +81,9 @@ export async function backupDeletion(
     if (deleteBackups) return { annotations };
   }
   if (!isKind(object, 'Backup')) return {};
-  const beside = await backupsBeside(store, object);
-  const lost = backupsLostWith([object], beside, keep);
+  const lost = backupsLostWith([object], await backupsBeside(store, object), keep);
   await refuseNeeded(store, lost, object, 'wait until the restore has finished, or delete its target');
   await refuseSafetyBackup(store, object, clock.now());
-  if (!keep) await refusePitrBase(store, object, lost, beside);
   if (keep && isUnfinished(object.status ?? {}))
     throw refused(
       `backup ${metadata.name} has not finished, so it has no files to keep`,
@@ -98,17 +99,6 @@ async function backupsBeside(store: Store, backup: BackupObject): Promise<readon
     (other) => other.metadata.uid !== uid && equalValues(databaseKeyOf(other), databaseKeyOf(backup)),
   );
   return [backup, ...others];
-}
-
-/** Names the restorable times that the deletion of an object loses; empty if it loses none. */
-export async function deletionWarnings(
-  store: Store,
-  object: StoredObject | null,
-  keepsFiles: boolean,
-): Promise<readonly string[]> {
-  if (!isKind(object, 'Backup') || object.metadata.finalizers.length === 0) return [];
-  const lost = timesLostWith([object], await backupsBeside(store, object), keepsFiles);
-  return lostTimeText(lost).map((text) => `deleting ${object.metadata.name} loses ${text}`);
 }
 
 /** Refuses to delete a safety backup, which has the only copy of the data that a restore has replaced. */
@@ -180,61 +170,6 @@ async function refuseNeeded(
     if (dependent !== undefined)
       throw refused(`${describeDependent(dependent, metadata)} needs backup ${metadata.name}`, fix);
   }
-}
-
-/** Refuses to delete the base of point-in-time recovery. `lost` are the backups among `all` that go with it. */
-async function refusePitrBase(
-  store: Store,
-  backup: BackupObject,
-  lost: readonly BackupObject[],
-  all: readonly BackupObject[],
-): Promise<void> {
-  const { state, problem, storage, restoreTo } = backup.status ?? {};
-  const database = await store.get(databaseKeyOf(backup));
-  if (state !== 'Succeeded' || problem !== undefined || database === null) return;
-  const policy = database.spec.backup;
-  if (policy?.enabled !== true || !storage || !destinationStorages(database.spec).includes(storage)) return;
-  const usable = all.filter(
-    (other) =>
-      isBackupOf(other, database) &&
-      other.metadata.deletionTimestamp === null &&
-      other.status?.storage === storage &&
-      (other === backup || isSound(other.status)),
-  );
-  const { gone = [], others = [] } = Object.groupBy(usable, (each) =>
-    lost.includes(each) ? 'gone' : 'others',
-  );
-  if (gone.length === 0) return;
-  const archived = others.filter(({ status }) => status?.continuous);
-  if (policy.recoveryWindow !== undefined && backup.status?.continuous) {
-    if (gone.every((each) => archived.some((other) => replaces(other, each)))) return;
-    throw lastSnapshot(backup, storage === policy.storage ? [] : ['--storage', storage]);
-  }
-  // The previous method saves the oplog until the archive has a snapshot.
-  const isBase =
-    policy.recoveryWindow === undefined
-      ? policy.pitr.enabled
-      : archived.length === 0 && backup.status?.restorableUntil !== undefined;
-  if (isBase && !others.some(({ status }) => timeOf(status?.restoreTo) > timeOf(restoreTo)))
-    throw refused(
-      `backup ${backup.metadata.name} is the base for point-in-time recovery of ${database.metadata.name}`,
-      `take a newer backup first${policy.recoveryWindow ? '' : ', or set spec.backup.pitr.enabled to false'}`,
-    );
-}
-
-/** Whether the first snapshot can replace the second. Both must be usable snapshots with an archive on the same storage. */
-const replaces = ({ status: other }: BackupObject, { status }: BackupObject): boolean =>
-  timeOf(other?.restoreTo) > timeOf(status?.restoreTo) ||
-  (other?.prefix === status?.prefix &&
-    other?.restorableUntil !== undefined &&
-    other.rangeEndReason === undefined);
-
-function lastSnapshot({ metadata, spec }: BackupObject, storageFlag: readonly string[]): BelayError {
-  const { name } = spec.mongodbResourceRef;
-  return refused(
-    `backup ${metadata.name} is the last snapshot that the oplog archive of ${name} continues`,
-    `take another first: ${belay(metadata.namespace, 'backup', 'create', name, ...storageFlag)}`,
-  );
 }
 
 async function refuseUsedStorage(store: Store, { metadata }: StoredObject): Promise<void> {

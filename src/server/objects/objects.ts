@@ -2,44 +2,37 @@
 
 import { equalValues } from '../../base/equal.ts';
 import { BelayError, hasCode, malformed, notFound, permanent } from '../../base/error.ts';
+import type { Consent } from '../../base/losses.ts';
+import type { Loss } from '../../base/lossKinds.ts';
 import { isKind, type ObjectChange, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, findKind, type MaintenanceTask, type Warning } from '../../model/index.ts';
-import { refuseProtected } from '../../model/kinds/deletion.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { isMap, mapAt, textAt } from '../../model/schema/paths.ts';
-import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import { MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { type AdmittedObject, admit, invalid, keyOf, withNamespace } from './admission.ts';
-import { oplogWindowWarnings, refuseStrandingDeletion } from './adoption.ts';
+import { oplogWindowWarnings } from './adoption.ts';
 import { defaultWindowFindings, withStoredBackupChoices } from './backupDefaults.ts';
-import { backupDeletion } from './backupDeletions.ts';
 import { backupProblems, backupWarnings } from './backups.ts';
 import { reservedDomainProblems } from './certificateDomains.ts';
 import { earliestCreation } from './creationOrder.ts';
 import { existingNames } from './existingNames.ts';
 import { capacityWarnings } from './hostCapacity.ts';
-import { heldNodeProblems, lostHostProblems, refuseInUse } from './inUse.ts';
+import { heldNodeProblems, lostHostProblems } from './inUse.ts';
+import { documentLosses, refuseDocument, retentionAmong } from './losses.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
-import { checkManagedDeletion, checkManager, platformProblems } from './managed.ts';
+import { checkManager, platformProblems } from './managed.ts';
 import { authorizeMigrationSecrets, migrationSecretProblems } from './migrationSecrets.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument, authorizeOptions, inheritedSpec } from './namespaceAccess.ts';
-import { deletionOf } from './operationDocuments.ts';
 import { storageTypeProblems } from './pbm/storageTypes.ts';
 import { pbmProblems } from './pbm/versions.ts';
 import { presentObject } from './present.ts';
 import { readOnlyProblems } from './readOnlyStorages.ts';
 import { windowProblems } from './recoveryWindow.ts';
 import { newRehearsalProblems, upgradeWarnings } from './rehearsals.ts';
-import {
-  hasNewSource,
-  newRestoreProblems,
-  refuseLostUndo,
-  refuseRunningRestore,
-  restoreSettingsWarnings,
-} from './restores.ts';
+import { hasNewSource, newRestoreProblems, restoreSettingsWarnings } from './restores.ts';
 import { withRestoreTarget } from './restoreTarget.ts';
-import { type RetentionChange, refuseUnconfirmed, retentionChange } from './retention.ts';
 import { applySecret, type Outcome } from './secretDocuments.ts';
 import { recordSpecChange } from './specChanges.ts';
 import { approvalOnApply } from './storageApproval.ts';
@@ -53,7 +46,7 @@ import {
 } from './suppliedCertificates.ts';
 import { missingReferences } from './userReferences.ts';
 import { withExactVersion } from './versions.ts';
-import { refuseWatched, refuseWatchedTarget } from './watched.ts';
+import { refuseWatchedTarget } from './watched.ts';
 import { authorizeZerops, zeropsProblems } from './zerops.ts';
 
 export interface Applied {
@@ -64,11 +57,12 @@ export interface Applied {
   readonly previous?: StoredObject;
   readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
   readonly warnings: readonly Warning[];
-  readonly retention?: RetentionChange;
+  /** A dry run may have refused ones. */
+  readonly losses?: readonly Loss[];
 }
 
 /** Request preconditions and options. */
-export interface Conditions {
+export interface Conditions extends Pick<Consent, 'acceptLoss' | 'confirmRetention'> {
   /** Checks everything and writes nothing. */
   readonly dryRun: boolean;
   /** The caller; null is unrestricted. */
@@ -81,8 +75,6 @@ export interface Conditions {
   readonly ifMatch?: string | undefined;
   /** Create only. Fails with `AlreadyExists`, or `PreconditionFailed` for `If-None-Match: *`. */
   readonly absent?: 'create' | 'if-none-match' | undefined;
-  /** Confirms a change of the retention, like `spec.backup.confirmRetention`. */
-  readonly deleteBackups?: boolean;
   /** A PUT, which also honours the resourceVersion of a converted document. */
   readonly replace?: true;
   /** Receives the result that the write is about to have. */
@@ -140,7 +132,7 @@ function mergePatch(target: unknown, change: unknown): unknown {
 /** A write conflict without a client precondition; triggers a retry. */
 class WriteConflict extends Error {}
 
-async function untilSettled<T>(attempt: () => Promise<T>): Promise<T> {
+export async function untilSettled<T>(attempt: () => Promise<T>): Promise<T> {
   for (let left = ATTEMPTS; ; left--) {
     try {
       return await attempt();
@@ -169,10 +161,14 @@ async function applyOver(
   authorizeZerops(deps, conditions, given);
   checkManager(current, conditions.manager);
   if (current === null) await refuseWatchedTarget(deps.store, given);
-  const targeted = await withRestoreTarget(deps, given, current);
+  const targeted = await withRestoreTarget(deps, given, current, conditions);
   const versioned = await withExactVersion(
     deps,
-    withOwner(withStoredBackupChoices(targeted, current, conditions.manager), current, conditions.by),
+    withOwner(
+      withStoredBackupChoices(targeted.document, current, conditions.manager),
+      current,
+      conditions.by,
+    ),
     current,
     conditions.exactVersion,
   );
@@ -235,8 +231,8 @@ async function applyOver(
     annotations: { ...admitted.annotations, ...versioned.annotations, ...approval },
   };
   const expected = dryRunResult(noted, current);
-  const retention = await retentionChange(deps, current, expected.object, conditions.deleteBackups);
-  const window = defaultWindowFindings(document, current, expected.object, retention?.deletes);
+  const losses = await documentLosses(deps, current, expected.object, conditions, targeted.losses);
+  const window = defaultWindowFindings(document, current, expected.object, retentionAmong(losses));
   if (window.problems.length > 0) throw invalid(document, window.problems);
   const warnings = [
     ...(versioned.warnings ?? []),
@@ -253,13 +249,12 @@ async function applyOver(
       : await backupWarnings(deps, key, object)),
     ...(current === null ? await restoreSettingsWarnings(deps, key, object) : []),
     ...upgradeWarnings(deps, current, expected.object),
-    ...(retention ? [retention.finding] : []),
     ...oplogWindowWarnings(object, current),
     ...(noCertificates ? missingCertificateWarnings(admitted) : []),
   ];
-  const result = { ...expected, warnings, ...(retention && { retention }) };
+  const result = { ...expected, warnings, losses };
   if (conditions.dryRun) return result;
-  refuseUnconfirmed(document, retention);
+  refuseDocument(losses, conditions.manager !== undefined);
   conditions.beforeWrite?.({ ...result, ...(current && { previous: current }) });
   try {
     return { ...result, ...(await write(deps, noted, current, conditions.manager)) };
@@ -339,7 +334,7 @@ function checkConditions(
   );
 }
 
-function checkIfMatch(what: string, current: StoredObject | null, ifMatch: string): void {
+export function checkIfMatch(what: string, current: StoredObject | null, ifMatch: string): void {
   const version = current?.metadata.resourceVersion;
   if (version === undefined) throw preconditionFailed(`${what} does not exist`);
   if (ifMatch !== '*' && ifMatch !== version)
@@ -372,7 +367,10 @@ async function write(
 }
 
 /** The result of a dry run. A new object's server-assigned fields are empty. */
-function dryRunResult(admitted: AdmittedObject, current: StoredObject | null): Omit<Applied, 'warnings'> {
+function dryRunResult(
+  admitted: AdmittedObject,
+  current: StoredObject | null,
+): Omit<Applied, 'warnings'> & { readonly object: StoredObject } {
   const { key, labels, annotations } = admitted;
   const { spec } = admitted.object;
   const metadata = current?.metadata ?? {
@@ -418,53 +416,6 @@ export async function getObject<Kind extends string>(
   );
 }
 
-/** Marks for deletion; null if deleted immediately. `keepVolumes` suspends the cluster instead. */
-export async function deleteObject(
-  deps: ApiDeps,
-  key: ObjectKey,
-  options: {
-    readonly keepVolumes: boolean;
-    readonly keepBackups?: boolean;
-    readonly deleteBackups?: boolean;
-    readonly discardUndo?: boolean;
-    readonly ifMatch?: string | undefined;
-    readonly by?: string;
-    readonly manager?: string;
-  },
-): Promise<StoredObject | null> {
-  if (options.deleteBackups && (options.keepBackups || options.keepVolumes))
-    throw malformed('deleteBackups cannot be combined with keepBackups or keepVolumes');
-  return untilSettled(async () => {
-    const object = await getObject(deps, key);
-    checkManagedDeletion(object, options.manager);
-    if (isKind(object, 'MongoDB')) refuseProtected(key.name, object.spec);
-    if (options.ifMatch !== undefined)
-      checkIfMatch(`${key.kind} ${key.namespace}/${key.name}`, object, options.ifMatch);
-    const change = options.keepVolumes
-      ? suspension(object)
-      : {
-          ...(await deletionOf(deps, object)),
-          ...(await backupDeletion(deps, object, options)),
-        };
-    await refuseInUse(deps, key);
-    refuseRunningRestore(object);
-    if (!options.discardUndo) await refuseLostUndo(deps, object);
-    await refuseStrandingDeletion(deps, object, options.keepVolumes);
-    if (await droppedTask(deps, object, options.by)) return null;
-    return replaced(deps, object, change);
-  });
-}
-
-/** Drops a task in the caller's name, for its events. False for other kinds and tasks without locks. */
-async function droppedTask({ maintenance }: ApiDeps, object: StoredObject, by = ''): Promise<boolean> {
-  if (!isKind(object, 'MaintenanceTask')) return false;
-  const { metadata, spec } = object;
-  const uid = spec.uid ?? metadata.name;
-  const entry = await maintenance.find(uid);
-  if (entry === null || maintenance.nameOf(entry) !== metadata.name) return false;
-  return (await maintenance.drop(uid, {}, by)).status === 'SUCCESS';
-}
-
 /** Read-modify-write; a null change writes nothing. */
 export function changeObject<Kind extends string>(
   deps: Pick<ApiDeps, 'store'>,
@@ -478,7 +429,7 @@ export function changeObject<Kind extends string>(
   });
 }
 
-async function replaced(
+export async function replaced(
   deps: Pick<ApiDeps, 'store'>,
   { kind, metadata }: StoredObject,
   change: ObjectChange,
@@ -490,13 +441,4 @@ async function replaced(
     if (hasCode(error, 'Conflict')) throw new WriteConflict('raced', { cause: error });
     throw error;
   }
-}
-
-function suspension(object: StoredObject) {
-  if (!isKind(object, 'MongoDB')) throw malformed('keepVolumes applies only to MongoDB');
-  if (object.metadata.deletionTimestamp !== null)
-    throw permanent('Conflict', `${object.metadata.name} is already being deleted with its volumes`);
-  refuseWatched(object);
-  const spec = { ...object.spec, suspend: true };
-  return { spec, annotations: { ...object.metadata.annotations, [KEPT_ANNOTATION]: 'true' } };
 }

@@ -1,74 +1,66 @@
 /** Chooses the backup of a Restore or a clone that names none. The stored spec has the result, so it never changes. */
 
 import { BelayError } from '../../base/error.ts';
+import type { Consent } from '../../base/losses.ts';
+import type { Loss } from '../../base/lossKinds.ts';
 import { pointOf } from '../../base/oplogPosition.ts';
 import { definedFields } from '../../base/records.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
+import { addedAcceptances } from '../../model/kinds/acceptLoss.ts';
 import { oplogPositionField } from '../../model/kinds/mongodbParts.ts';
 import { timestampText } from '../../model/schema/fields.ts';
-import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
-import { withCommonUids, withoutReplaced } from '../../mongodb/plan/protection/backup/catalog/latest.ts';
-import {
-  latestProblem,
-  latestTargetOf,
-  pendingUploadOf,
-  replacedDataProblem,
-  selectorFor,
-} from '../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { booleanAt, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
+import { selectorFor } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { ApiDeps } from '../deps.ts';
 import { invalid, keyOf } from './admission.ts';
-import { awaitUpload } from './uploadRequest.ts';
+import { candidatesOf, chooseLatest } from './latestTarget.ts';
 
 interface Source {
   readonly namespace: string;
   readonly name: string;
 }
 
-/** The fields that `request`, a Restore's spec or a `dataSource`, lacks. Without a time, they lead to the latest restorable write. */
+/** `path` is the field at which the request is refused. */
+interface Choice {
+  readonly path: string;
+  readonly dryRun: boolean;
+  readonly consent: Consent;
+  readonly refusal: (message: string) => Error;
+}
+
+/** The fields that `request`, a Restore's spec or a `dataSource`, lacks, and the writes that a restore with them leaves out. */
 export async function chooseTarget(
   deps: ApiDeps,
   { namespace, name }: Source,
   request: Loose,
-  refusal: (message: string) => Error,
-): Promise<Loose> {
-  const { store, archiveEnds } = deps;
+  choice: Choice,
+): Promise<{ readonly fields: Loose; readonly losses: readonly Loss[] }> {
   const point = pointOf({
     pointInTime: timestampText().safeParse(request['pointInTime']).data,
     oplogPosition: oplogPositionField.safeParse(request['oplogPosition']).data,
   });
-  const latest = point === undefined;
-  if (latest && (request['pointInTime'] ?? request['oplogPosition']) != null) return {};
-  const uid = (await store.get({ kind: 'MongoDB', namespace, name }))?.metadata.uid;
-  const objects = (await listAll(store, 'Backup', { namespace })).map(archiveEnds.current);
-  const all = withCommonUids(
-    objects.map(({ metadata, spec, status }) => ({
-      name: metadata.name,
-      type: spec.type,
-      status: status ?? {},
-    })),
-  );
-  const candidates = latest ? withoutReplaced(all, { namespace, name, uid }) : all;
-  const chosen = selectorFor(request)(candidates, { database: name, uid, ...point, latest });
-  if (!chosen.ok) throw refusal(chosen.error);
-  const backup = chosen.value;
-  if (!latest) return { backup: backup.name };
-  if (backup.status.lastWritesPending)
-    throw new BelayError(
-      'Refused',
-      `the last writes to ${name} are known after its deletion has finished and BackupStorage ${backup.status.storage} has been checked`,
-      { retry: 'later', fix: 'repeat the request; to restore without them, name a backup or a time' },
-    );
-  const problem = replacedDataProblem(backup) ?? latestProblem(backup);
-  if (problem !== null) throw refusal(`${problem}; for other data, name a backup or a time`);
-  const upload = await awaitUpload(deps, objects.find(({ metadata }) => metadata.name === backup.name)!);
-  const status = upload.backup.status ?? {};
-  if (!upload.done) {
-    const { cause, fix } = pendingUploadOf({ name: backup.name, status });
-    throw new BelayError('Refused', cause, { retry: 'later', fix: `repeat the request; ${fix}` });
+  if (point !== undefined) {
+    const uid = (await deps.store.get({ kind: 'MongoDB', namespace, name }))?.metadata.uid;
+    const backups = (await listAll(deps.store, 'Backup', { namespace })).map(deps.archiveEnds.current);
+    const chosen = selectorFor(request)(candidatesOf(backups), { database: name, uid, ...point });
+    if (!chosen.ok) throw choice.refusal(chosen.error);
+    return { fields: { backup: chosen.value.name }, losses: [] };
   }
-  return { backup: backup.name, ...definedFields(latestTargetOf({ status })) };
+  if ((request['pointInTime'] ?? request['oplogPosition']) != null) return { fields: {}, losses: [] };
+  const wanted = {
+    database: name,
+    namespaces: listAt(request, 'namespaces').map(String),
+    restoreAs: textAt(request, 'restoreAs'),
+    replace: booleanAt(request, 'replace'),
+    users: textAt(request, 'users'),
+  };
+  const { losses = [], ...latest } = await chooseLatest(deps, namespace, wanted, choice);
+  if ('target' in latest)
+    return { fields: latest.target, losses: losses.map((loss) => ({ ...loss, path: choice.path })) };
+  const { message, fix } = latest.waiting;
+  throw new BelayError('Refused', message, { retry: 'later', fix: `repeat the request; ${fix}`, losses });
 }
 
 /** The target that was chosen for a stored object, which it keeps when it is applied again. */
@@ -82,34 +74,45 @@ export async function withRestoreTarget(
   deps: ApiDeps,
   document: unknown,
   current: StoredObject | null,
-): Promise<unknown> {
+  { dryRun, acceptLoss = [] }: Consent & { readonly dryRun: boolean },
+): Promise<{ readonly document: unknown; readonly losses: readonly Loss[] }> {
   const [key, spec] = [keyOf(document, DEFAULT_NAMESPACE), mapAt(document, 'spec')];
-  const complete = async (path: string, request: Loose, stored: Loose, source: Source): Promise<Loose> => ({
-    ...request,
-    ...(stored['backup'] === undefined
-      ? await chooseTarget(deps, source, request, (message) => invalid(document, [{ path, message }]))
-      : storedTarget(request, stored)),
-  });
+  const consent = { acceptLoss: [...acceptLoss, ...addedAcceptances(current?.spec, spec)] };
+  const choose = (
+    path: string,
+    request: Loose,
+    stored: Loose,
+    source: Source,
+  ): ReturnType<typeof chooseTarget> => {
+    if (stored['backup'] !== undefined)
+      return Promise.resolve({ fields: storedTarget(request, stored), losses: [] });
+    const refusal = (message: string): Error => invalid(document, [{ path, message }]);
+    return chooseTarget(deps, source, request, { path, dryRun, consent, refusal });
+  };
   if (key?.kind === 'Restore') {
     const name = textAt(spec, 'mongodbResourceRef', 'name');
-    if (name === undefined || (spec['backup'] ?? spec['undo']) != null) return document;
+    if (name === undefined || (spec['backup'] ?? spec['undo']) != null) return { document, losses: [] };
     const source = { namespace: textAt(spec, 'backupNamespace') ?? key.namespace, name };
-    return { ...mapAt(document), spec: await complete('spec.backup', spec, mapAt(current?.spec), source) };
+    const { fields, losses } = await choose('spec.backup', spec, mapAt(current?.spec), source);
+    return { document: { ...mapAt(document), spec: { ...spec, ...fields } }, losses };
   }
   const request = mapAt(spec, 'dataSource');
   const name = textAt(request, 'database');
   if (key?.kind !== 'MongoDB' || name === undefined || (request['backup'] ?? request['storage']) != null)
-    return document;
+    return { document, losses: [] };
   const source = { namespace: textAt(request, 'namespace') ?? key.namespace, name };
   const stored = mapAt(current?.spec, 'dataSource');
   const isLatest = (request['pointInTime'] ?? request['oplogPosition']) == null;
   // Only a clone of an earlier time pauses expiry by default. A clone from before that default has no such field.
   const expires = isLatest && (stored['database'] !== name || stored['pauseExpiry'] === false);
-  const dataSource = await complete(
+  const { fields, losses } = await choose(
     'spec.dataSource.database',
-    { ...(expires && { pauseExpiry: false }), ...request },
+    request,
     stored['database'] === name ? stored : {},
     source,
   );
-  return { ...mapAt(document), spec: { ...spec, dataSource } };
+  return {
+    document: { ...mapAt(document), spec: { ...spec, dataSource: { ...(expires && { pauseExpiry: false }), ...request, ...fields } } },
+    losses,
+  };
 }

@@ -16,8 +16,11 @@ import { databaseKeyOf, storageKeyOf } from '../../mongodb/effects/protection/ba
 import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/protection/restore/objects.ts';
 import { awaitsClone } from '../../mongodb/plan/core/activity/restore.ts';
 import { initialState } from '../../mongodb/plan/core/state.ts';
+import type { Request } from '../../mongodb/plan/losses/losses.ts';
+import { previewRestoreLoss } from '../../mongodb/plan/preview/restore.ts';
 import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
+import { previewLoss } from '../../mongodb/plan/protection/collectionRestore/preview.ts';
 import { collectionRequest } from '../../mongodb/plan/protection/collectionRestore/replaced.ts';
 import { SWAPPING } from '../../mongodb/plan/protection/collectionRestore/status.ts';
 import { swapProblems } from '../../mongodb/plan/protection/collectionRestore/swaps.ts';
@@ -32,7 +35,7 @@ import { withDefaultPause } from '../../mongodb/plan/protection/restore/ttlExpir
 import type { RestoreProblem, RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
 import { undoRefusal } from '../../mongodb/plan/protection/restore/undoRefusal.ts';
 import type { ApiDeps } from '../deps.ts';
-import { protectionProblems } from './copyProtection.ts';
+import { copyRequests, unencryptedCopyProblems } from './copyProtection.ts';
 import { laterWriteNotes, laterWriteProblems } from './latestWrites.ts';
 import { desiredOfNew, sceneOf, swapsOf } from './scene.ts';
 
@@ -100,7 +103,7 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
     refusals.length === 0
       ? [
           ...(await sourceProblems(deps, request, spec)),
-          ...(await protectionProblems(deps, target, cluster.spec, spec)),
+          ...(await unencryptedCopyProblems(deps, target.namespace, cluster.spec, spec)),
         ]
       : refusals;
   return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
@@ -133,7 +136,7 @@ async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): 
   return [
     ...restoreProblems(request, desired, initialState(desired)),
     ...(await sourceProblems(deps, request, restore)),
-    ...(await protectionProblems(deps, key, spec, restore)),
+    ...(await unencryptedCopyProblems(deps, key.namespace, spec, restore)),
   ].map(({ field, message }) => ({ path: `spec.dataSource.${field}`, message }));
 }
 
@@ -190,16 +193,29 @@ export function refuseRunningRestore(object: StoredObject): void {
   });
 }
 
-/** Refuses to delete a Restore whose replaced data would go with it. That data may have the only copy of the last writes. */
-export async function refuseLostUndo({ store, clock }: ApiDeps, object: StoredObject): Promise<void> {
-  if (!isKind(object, 'Restore') || !(Date.parse(object.status?.undoUntil ?? '') > clock.now())) return;
-  const database = await store.get(databaseKeyOf(object));
-  if (database?.metadata.deletionTimestamp !== null) return;
-  throw new BelayError(
-    'Refused',
-    `deleting restore ${object.metadata.name} also deletes the data that it replaced, which its undo needs`,
-    { fix: `wait until ${object.status?.undoUntil}, or add --yes (discardUndo=true in the API)` },
-  );
+/** The requests that a new Restore or `dataSource` makes, for `lossesOf`. Admission has accepted the object. */
+export async function restoreRequests(deps: ApiDeps, object: StoredObject): Promise<readonly Request[]> {
+  const { metadata } = object;
+  if (isKind(object, 'MongoDB')) {
+    const source = namedSource(object.spec);
+    const path = 'spec.dataSource.allowLessProtection';
+    return source ? copyRequests(deps, metadata, object.spec, cloneSpec(metadata.name, source), path) : [];
+  }
+  const cluster = isKind(object, 'Restore') && (await deps.store.get(databaseKeyOf(object)));
+  if (!cluster) return [];
+  const scene = await sceneOf(deps, cluster);
+  const request = await requestOf(deps, metadata, object.spec);
+  const collections = collectionRequest(scene.state, request, object.spec);
+  const accepted = collections === null ? acceptRestore(scene, request) : undefined;
+  const { destroys } = collections
+    ? previewLoss(scene, collections)
+    : accepted?.ok
+      ? previewRestoreLoss(scene, accepted.value)
+      : {};
+  return [
+    ...(destroys === undefined ? [] : [{ type: 'ReplaceData', contents: destroys } as const]),
+    ...(await copyRequests(deps, cluster.metadata, cluster.spec, object.spec, 'spec.allowLessProtection')),
+  ];
 }
 
 /** Warns about a known problem of the backup, and about its settings that a new Restore or clone would not have. */

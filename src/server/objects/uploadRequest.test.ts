@@ -26,6 +26,7 @@ function restore({
   awaited = undefined as string | undefined,
   uid = 'uid',
   connected = true,
+  lost = false,
   archive = {} as object,
   writablePrimary = true,
 }) {
@@ -36,7 +37,7 @@ function restore({
   });
   const deps = {
     clock: { now: Date.now, at: systemClock.at },
-    informer: { get: () => ({ metadata: { uid }, status: { members } }) },
+    informer: { get: () => ({ metadata: { uid }, spec: { lost }, status: { members } }) },
     store: { get: async () => backupAt((positions.length > 1 ? positions.shift() : positions[0]) ?? '') },
     agents: {
       host: () => ({ connected }),
@@ -44,8 +45,8 @@ function restore({
       monitor: async (host: string) => ({ until: await until[host] }),
     },
   };
-  const result = awaitUpload(deps as never, first, awaited).then(({ backup, done, until }) =>
-    done ? backup.status?.latest?.position : { until },
+  const result = awaitUpload(deps as never, first, { until: awaited }).then(({ backup, later, until }) =>
+    later === 'none' ? backup.status?.latest?.position : later === 'uploading' ? { until } : later,
   );
   return vi.runAllTimersAsync().then(() => result);
 }

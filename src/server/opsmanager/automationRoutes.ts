@@ -1,6 +1,7 @@
 /** The automation config, its sub-resources and its status. */
 
 import { z } from 'zod';
+import { LOSS_KINDS, type LossKind } from '../../base/lossKinds.ts';
 import { isMap, type Loose } from '../../model/schema/paths.ts';
 import { ApiError, invalidRequest, parse } from '../features/projects/errors.ts';
 import { type Published, readLatest } from '../features/projects/published.ts';
@@ -41,10 +42,14 @@ function concurrentModification(status: number, version: number): ApiError {
 export async function editConfig(
   { deps, project, request, reply, audit }: ProjectCall,
   edit: (current: Published) => Published,
-  basedOn = 0,
+  {
+    basedOn = 0,
+    acceptLoss = [],
+  }: { readonly basedOn?: number; readonly acceptLoss?: readonly LossKind[] } = {},
 ): Promise<PublishResult> {
   const { 'if-match': expected = '*' } = request.headers;
   const result = await publish(deps, project.id, {
+    acceptLoss,
     edit: (current, { version }) => {
       if (expected === '*' || expected === etag(version)) return edit(current);
       throw concurrentModification(412, version);
@@ -75,17 +80,22 @@ export const AUTOMATION_ROUTES: readonly ProjectRoute[] = [
       return { version, ...config };
     },
   },
-  route('PUT', '/automationConfig', 'updateAutomationConfig', async (call) => {
+  route({ method: 'PUT', loses: LOSS_KINDS }, '/automationConfig', 'updateAutomationConfig', async (call) => {
     const body = bodyOf(call);
     const replace = ({ resources }: Published): Published => ({ config: body, resources });
-    const { config, version } = await editConfig(call, replace, Number(body['version']));
+    const { config, version } = await editConfig(call, replace, { basedOn: Number(body['version']) });
     return { version, ...config };
   }),
   // Agents are upgraded with their image, so this only reports the current version.
-  route('POST', '/automationConfig/updateAgentVersions', 'updateAgentVersions', ({ deps, audit }) => {
-    audit.changed = false;
-    return { automationAgentVersion: deps.version };
-  }),
+  route(
+    { method: 'POST', loses: [] },
+    '/automationConfig/updateAgentVersions',
+    'updateAgentVersions',
+    ({ deps, audit }) => {
+      audit.changed = false;
+      return { automationAgentVersion: deps.version };
+    },
+  ),
   ...Object.entries(RESOURCES).flatMap(([name, schema]) => resourceRoutes(name, schema)),
 ];
 
@@ -100,7 +110,7 @@ function resourceRoutes(name: string, schema: z.ZodType): readonly ProjectRoute[
       ...(schema === agentSchema && { secret: true }),
       handle: async ({ deps, project }) => (await readLatest(deps, project)).resources[name] ?? {},
     },
-    route('PUT', path, `update${title}`, async (call) => {
+    route({ method: 'PUT', loses: [] }, path, `update${title}`, async (call) => {
       const body = bodyOf(call);
       parse(schema, body);
       await editConfig(call, ({ config, resources }) => ({

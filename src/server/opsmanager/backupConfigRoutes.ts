@@ -86,7 +86,7 @@ export const BACKUP_CONFIG_ROUTES: readonly ProjectRoute[] = [
       present(call, await readLatest(call.deps, call.project)),
     ),
   ),
-  ofCluster(route('PATCH', '', 'updateBackupConfig', changeStatus)),
+  ofCluster(route({ method: 'PATCH', loses: ['protection'] }, '', 'updateBackupConfig', changeStatus)),
   ofCluster(
     route('GET', '/snapshotSchedule', 'getSnapshotSchedule', async (call) => ({
       ...scheduleOf(await readLatest(call.deps, call.project)),
@@ -94,30 +94,40 @@ export const BACKUP_CONFIG_ROUTES: readonly ProjectRoute[] = [
     })),
   ),
   ofCluster(
-    route('PATCH', '/snapshotSchedule', 'updateSnapshotSchedule', async (call) => {
-      const result = await editConfig(call, (current) => {
-        const snapshotSchedule = scheduleOf(current, withoutNulls(call.body));
-        const next = { ...current, resources: { ...current.resources, snapshotSchedule } };
-        const policy = policyOf(current);
-        return policy === undefined
-          ? next
-          : withPolicy(next, { ...policy, ...backupPolicy(snapshotSchedule, policy) });
-      });
-      return { ...scheduleOf(result), ...idsOf(call) };
-    }),
+    route(
+      { method: 'PATCH', loses: ['restorable-times', 'backups', 'protection'] },
+      '/snapshotSchedule',
+      'updateSnapshotSchedule',
+      async (call) => {
+        const result = await editConfig(call, (current) => {
+          const snapshotSchedule = scheduleOf(current, withoutNulls(call.body));
+          const next = { ...current, resources: { ...current.resources, snapshotSchedule } };
+          const policy = policyOf(current);
+          return policy === undefined
+            ? next
+            : withPolicy(next, { ...policy, ...backupPolicy(snapshotSchedule, policy) });
+        });
+        return { ...scheduleOf(result), ...idsOf(call) };
+      },
+    ),
   ),
 ];
 
 async function changeStatus(call: ProjectCall): Promise<Json> {
   const { statusName } = parse(changeSchema, call.body);
   const storage = await ownObject(call.deps.store, call.project, 'BackupStorage', DEFAULT_STORAGE);
-  const result = await editConfig(call, (current) => {
-    const policy = policyOf(current);
-    if (statusName === undefined) return current;
-    if (policy === undefined) return fromInactive(current, statusName, storage !== null);
-    const ends = statusName === 'TERMINATING' || statusName === 'INACTIVE';
-    return withPolicy(current, ends ? undefined : { ...policy, enabled: statusName === 'STARTED' });
-  });
+  const result = await editConfig(
+    call,
+    (current) => {
+      const policy = policyOf(current);
+      if (statusName === undefined) return current;
+      if (policy === undefined) return fromInactive(current, statusName, storage !== null);
+      const ends = statusName === 'TERMINATING' || statusName === 'INACTIVE';
+      return withPolicy(current, ends ? undefined : { ...policy, enabled: statusName === 'STARTED' });
+      // The new status says in so many words that the backups end.
+    },
+    { acceptLoss: ['protection'] },
+  );
   call.reply.status(202);
   return present(call, result);
 }
@@ -149,7 +159,7 @@ const assignment = ({ project }: ProjectCall): Json => ({
 /** Below /admin/backup/groups/:groupId. */
 export const BACKUP_ADMIN_ROUTES: readonly ProjectRoute[] = [
   route('GET', '', 'getBackupAssignment', assignment),
-  route('PUT', '', 'updateBackupAssignment', (call) => {
+  route({ method: 'PUT', loses: [] }, '', 'updateBackupAssignment', (call) => {
     parse(z.object({ id: z.string().optional() }).catchall(unset), call.body);
     call.audit.changed = false;
     return assignment(call);

@@ -1,6 +1,7 @@
 /** A project's BackupStorages, Backups, Restores and RestoreDrills, for clients that have only an Ops Manager key. */
 
 import { z } from 'zod';
+import { acceptLoss } from '../../api/losses.ts';
 import type { ApiObject } from '../../api/objects.ts';
 import { jobSchema, type PROJECT, projectObjectRoutes, storageSchema } from '../../api/opsManager.ts';
 import type { ResponseOf } from '../../api/route.ts';
@@ -11,6 +12,7 @@ import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
+import { addedAcceptances } from '../../model/kinds/acceptLoss.ts';
 import { booleanAt, type Loose, textAt } from '../../model/schema/paths.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
@@ -18,7 +20,9 @@ import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { derivedId } from '../core/records.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
 import { regardingOf, restoreDetail } from '../http/auditRequest.ts';
-import { applyDocument, deleteObject } from '../objects/objects.ts';
+import { deleteObject } from '../objects/deletion.ts';
+import { refuseDocument, withFieldRemedies } from '../objects/losses.ts';
+import { applyDocument } from '../objects/objects.ts';
 import { presentObject } from '../objects/present.ts';
 import { chooseTarget } from '../objects/restoreTarget.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
@@ -28,7 +32,7 @@ import { backupForTime, importNamed } from './storageContents.ts';
 
 /** Strict, so that a misspelt option deletes no files. */
 const choice = z.enum(['true', 'false']).optional();
-const deletionSchema = z.strictObject({ keepFiles: choice, discardUndo: choice });
+const deletionSchema = z.strictObject({ keepFiles: choice, discardUndo: choice, acceptLoss });
 
 export const BACKUP_ROUTES: readonly ProjectRoute[] = [
   'BackupStorage',
@@ -182,9 +186,8 @@ async function applyJob(
         'the deployment does not exist or its config is not applied yet',
       );
     const hasPoint = (spec['pointInTime'] ?? spec['oplogPosition']) !== undefined;
-    const refusal = (message: string): Error => invalidRequest([{ path: 'spec.backup', message }]);
     if (omitsBackup && hasPoint) spec['backup'] = await backupForTime(call, database, spec);
-    else if (omitsBackup) Object.assign(spec, await chooseTarget(deps, database.metadata, spec, refusal));
+    else if (omitsBackup) Object.assign(spec, await latestFields(call, database, spec));
     else if (kind === 'Restore') await importNamed(call, textAt(spec, 'backup'));
     const [backup, namespace] = [textAt(spec, 'backup'), textAt(spec, 'backupNamespace')];
     const problems = [
@@ -196,14 +199,28 @@ async function applyJob(
   return apply(call, kind, { ...spec, mongodbResourceRef: { name: project.database } });
 }
 
+/** The target is chosen before admission, because the project may only use the backups on its own storages. */
+async function latestFields({ deps }: ProjectCall, database: StoredObject, spec: Loose): Promise<Loose> {
+  const path = 'spec.backup';
+  const { fields, losses } = await chooseTarget(deps, database.metadata, spec, {
+    path,
+    dryRun: false,
+    consent: { acceptLoss: addedAcceptances(null, spec) },
+    refusal: (message) => invalidRequest([{ path, message }]),
+  });
+  refuseDocument(withFieldRemedies(losses, null), true);
+  return fields;
+}
+
 async function remove(call: ProjectCall, kind: string): Promise<ApiObject | undefined> {
   const { deps, project, audit } = call;
-  const { keepFiles, discardUndo } = parse(deletionSchema, call.query);
+  const { keepFiles, discardUndo, acceptLoss } = parse(deletionSchema, call.query);
   const object = await find(call, kind);
-  const left = await deleteObject(deps, keyOf(object), {
+  const { object: left } = await deleteObject(deps, keyOf(object), {
     keepVolumes: false,
     keepBackups: keepFiles === 'true',
     discardUndo: discardUndo === 'true',
+    acceptLoss,
   });
   if (kind === 'BackupStorage')
     await deps.secrets.delete(namedSecretPrefix(project.namespace, credentialsName(call)));

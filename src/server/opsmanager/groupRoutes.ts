@@ -72,7 +72,7 @@ export const ORGANIZATION_ROUTES: readonly PublicRoute[] = [
       (await organizations(call)).filter(({ name }) => name.toLowerCase().startsWith(prefix)),
     );
   }),
-  route('POST', '/orgs', 'createOrganization', async (call) => {
+  route({ method: 'POST', loses: [] }, '/orgs', 'createOrganization', async (call) => {
     const org = await newOrganization(call, parse(z.object({ name: shortText }), call.body).name);
     call.audit.target = `Organization/${org.id}`;
     call.reply.status(201);
@@ -101,24 +101,29 @@ export const ORGANIZATION_ROUTES: readonly PublicRoute[] = [
     if (another === undefined) return present(found);
     throw new ApiError(409, 'MULTIPLE_GROUPS', `several organisations have a project ${name}; use its id`);
   }),
-  route('POST', '/groups', 'createProject', createGroup),
+  route({ method: 'POST', loses: [] }, '/groups', 'createProject', createGroup),
 ];
 
 export const GROUP_ROUTES: readonly ProjectRoute[] = [
   route('GET', '', 'getProject', ({ project }) => present(project)),
-  route('PATCH', '', 'updateProject', patchGroup),
-  route('DELETE', '', 'deleteProject', deleteGroup),
+  route({ method: 'PATCH', loses: [] }, '', 'updateProject', patchGroup),
+  route({ method: 'DELETE', loses: [] }, '', 'deleteProject', deleteGroup),
   route('GET', '/agentapikeys', 'listAgentKeys', ({ project }) => project.agentKeys.map(presentKey)),
-  route('POST', '/agentapikeys', 'createAgentKey', createAgentKey),
-  route('DELETE', '/agentapikeys/:keyId', 'deleteAgentKey', async ({ deps, project, param, audit }) => {
-    const id = param('keyId');
-    audit.detail = `agent key ${id}`;
-    await updateProject(deps.store, project.id, ({ agentKeys }) => {
-      if (!agentKeys.some((key) => key.id === id)) throw notFound(`agent key ${id}`);
-      return { agentKeys: agentKeys.filter((key) => key.id !== id) };
-    });
-    await deps.pods.forgetProject(project.id);
-  }),
+  route({ method: 'POST', loses: [] }, '/agentapikeys', 'createAgentKey', createAgentKey),
+  route(
+    { method: 'DELETE', loses: [] },
+    '/agentapikeys/:keyId',
+    'deleteAgentKey',
+    async ({ deps, project, param, audit }) => {
+      const id = param('keyId');
+      audit.detail = `agent key ${id}`;
+      await updateProject(deps.store, project.id, ({ agentKeys }) => {
+        if (!agentKeys.some((key) => key.id === id)) throw notFound(`agent key ${id}`);
+        return { agentKeys: agentKeys.filter((key) => key.id !== id) };
+      });
+      await deps.pods.forgetProject(project.id);
+    },
+  ),
   route(
     'GET',
     '/controlledFeature',
@@ -126,7 +131,7 @@ export const GROUP_ROUTES: readonly ProjectRoute[] = [
     ({ project }) => project.controlledFeature ?? { policies: [] },
   ),
   route(
-    'PUT',
+    { method: 'PUT', loses: [] },
     '/controlledFeature',
     'updateControlledFeature',
     async (call) =>

@@ -48,7 +48,7 @@ export const INVENTORY_ROUTES: readonly ProjectRoute[] = [
     throw notFound(`database ${databaseName}`, 'DATABASE_NOT_FOUND');
   }),
   route('GET', '/hosts/:hostId', 'getHost', host),
-  route('POST', '/hosts', 'addHost', async (call) => {
+  route({ method: 'POST', loses: [] }, '/hosts', 'addHost', async (call) => {
     const given = parse(z.object({ hostname: z.string(), port: z.number() }), call.body);
     const found = (await hosts(call)).find(
       (h) => h['hostname'] === given.hostname && h['port'] === given.port,
@@ -59,7 +59,7 @@ export const INVENTORY_ROUTES: readonly ProjectRoute[] = [
   }),
   ...(['PATCH', 'DELETE'] as const).map(
     (method): ProjectRoute =>
-      route(method, '/hosts/:hostId', 'changeHost', async (call) => {
+      route({ method, loses: [] }, '/hosts/:hostId', 'changeHost', async (call) => {
         await host(call);
         throw managedHosts();
       }),

@@ -12,7 +12,7 @@ import { isAbout } from '../../mongodb/effects/core/operationObjects.ts';
 import { isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { createOperation, isOpen, requestCancel } from '../features/operations/service.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
-import { deleteObject } from '../objects/objects.ts';
+import { deleteObject } from '../objects/deletion.ts';
 import { admitOperation, completed } from '../objects/operationDocuments.ts';
 import { presentObject } from '../objects/present.ts';
 import { databaseOf, managerFor } from './objects.ts';

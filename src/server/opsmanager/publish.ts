@@ -6,9 +6,12 @@
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { BelayError, hasCode, type Problem } from '../../base/error.ts';
+import { lossProblem, refusedAmong } from '../../base/losses.ts';
+import type { Loss, LossKind } from '../../base/lossKinds.ts';
 import { secret } from '../../base/secret.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { seriesOf } from '../../model/index.ts';
+import { addedAcceptances } from '../../model/kinds/acceptLoss.ts';
 import { protectedText } from '../../model/kinds/deletion.ts';
 import { booleanAt, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { randomId } from '../core/records.ts';
@@ -23,7 +26,8 @@ import {
   updateProject,
 } from '../features/projects/projects.ts';
 import { configSecret, type Published, readPublished } from '../features/projects/published.ts';
-import { admit, invalid } from '../objects/admission.ts';
+import { admit } from '../objects/admission.ts';
+import { deletionLosses, refuseDocument, withFieldRemedies } from '../objects/losses.ts';
 import { applyDocument } from '../objects/objects.ts';
 import { upgradeWarnings } from '../objects/rehearsals.ts';
 import { databaseName, readDeployment } from './deployment.ts';
@@ -44,13 +48,15 @@ interface Edit {
   readonly edit: (current: Published, goal: Goal) => Published;
   /** Runs only if the edit changes something. */
   readonly beforeChange?: (goal: Goal) => void;
+  /** The losses that the request is for. */
+  readonly acceptLoss?: readonly LossKind[];
 }
 
 /** An unchanged or refused document causes no write. */
 export async function publish(
   deps: ApiDeps,
   id: string,
-  { edit, beforeChange }: Edit,
+  { edit, beforeChange, acceptLoss = [] }: Edit,
 ): Promise<PublishResult> {
   let result = { config: {}, resources: {}, changed: false };
   const updated = await updateProject(deps.store, id, async (project) => {
@@ -75,7 +81,10 @@ export async function publish(
         message: `${protectedText(project.database ?? '')}; first set belay.spec.deletionProtection to false, in a request of its own`,
       });
     if (problems.length > 0) throw invalidConfig(problems);
-    const risks = translation === null ? [] : await checkAdmission(deps, project, translation, requests);
+    const risks =
+      translation === null
+        ? await checkRemoval(deps, project, next.config)
+        : await checkAdmission(deps, project, translation, requests, acceptLoss);
     const goal = { ...nextGoal(project, translation, next, risks), requests };
     await deps.secrets.put(configSecret(id, goal), secret(JSON.stringify(next)));
     return { goal, database: translation?.name ?? project.database };
@@ -131,30 +140,60 @@ function nextGoal(
   };
 }
 
-/** Returns the warnings about backups that the config deletes, and about an upgrade whose rehearsal did not pass. */
+/** Refuses a config without processes whose `deleteData` loses more than the volumes. */
+async function checkRemoval(deps: ApiDeps, project: Project, config: Loose): Promise<readonly Problem[]> {
+  const database = booleanAt(config, 'belay', 'deleteData') ? await databaseOf(deps.store, project) : null;
+  if (database?.metadata.deletionTimestamp !== null) return [];
+  const acceptLoss = addedAcceptances(database.spec, mapAt(config, 'belay', 'spec'));
+  const losses = withFieldRemedies(
+    await deletionLosses(deps, database, { keepVolumes: false, acceptLoss }),
+    database.spec,
+  );
+  const problems = refusedAmong(losses).map((loss) => lossProblem({ ...loss, path: 'belay.deleteData' }));
+  if (problems.length > 0) throw invalidConfig(problems, losses);
+  return [];
+}
+
+/** Returns the warnings about what the config loses, and about an upgrade whose rehearsal did not pass. */
 async function checkAdmission(
   deps: ApiDeps,
   project: Project,
   translation: Translation,
   requests: readonly ProcessRequest[],
+  acceptLoss: readonly LossKind[],
 ): Promise<readonly Problem[]> {
   const { name, exactVersion, origins, users } = translation;
   const current = await ownObject(deps.store, project, 'MongoDB', name);
   const document = documentFor(translation, current);
   checkSequence(project, translation, current);
-  const conditions = { dryRun: true, by: null, manager: managerFor(project, 'MongoDB'), exactVersion };
+  const conditions = {
+    dryRun: true,
+    by: null,
+    manager: managerFor(project, 'MongoDB'),
+    exactVersion,
+    acceptLoss,
+  };
   // Admission would describe another tenant's backup, so references come first.
   const references = await referenceProblems(deps.store, project, document['spec'], current);
   let admitted: StoredObject<'MongoDB'> | null = null;
   let risks: readonly Problem[] = [];
+  let losses: readonly Loss[] | undefined;
   const refused =
     references.length > 0
       ? references
       : await problemsOf(async () => {
-          const { object, retention } = await applyDocument(deps, document, project.namespace, conditions);
+          const { object, losses: listed = [] } = await applyDocument(
+            deps,
+            document,
+            project.namespace,
+            conditions,
+          );
           if (isKind(object, 'MongoDB')) admitted = object;
-          if (retention?.isConfirmed === false) throw invalid(document, [retention.finding]);
-          risks = [...(retention ? [retention.finding] : []), ...upgradeWarnings(deps, current, object)];
+          losses = listed;
+          refuseDocument(listed, true);
+          // The project's warnings last until its next version, so they leave out what a field says in so many words.
+          const accepted = listed.filter(({ intended }) => !intended).map(lossProblem);
+          risks = [...accepted, ...upgradeWarnings(deps, current, object)];
         });
   const problems = [
     ...(await operationProblems(deps, project, admitted, translation.processes, requests)),
@@ -171,9 +210,9 @@ async function checkAdmission(
   if (refused.length > 0 && current !== null && project.goal.processes.length === 0)
     problems.unshift({
       path: 'processes',
-      message: `the removed database ${name} was retained and would be resumed; for a new one, choose another name, or discard the old one with Belay's CLI, for example in the control plane's pod: ${belay(project.namespace, 'delete', 'mongodb', name, '--keep-backups', '--yes')}`,
+      message: `the removed database ${name} was retained and would be resumed; for a new one, choose another name, or discard the old one with Belay's CLI, for example in the control plane's pod: ${belay(project.namespace, 'delete', 'mongodb', name, '--yes')}`,
     });
-  if (problems.length > 0) throw invalidConfig(problems);
+  if (problems.length > 0) throw invalidConfig(problems, losses);
   return risks;
 }
 

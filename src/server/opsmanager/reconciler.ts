@@ -3,6 +3,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { BelayError, hasCode, ignoring, refused } from '../../base/error.ts';
+import { LOSS_KINDS } from '../../base/lossKinds.ts';
 import { waitingPeriod } from '../../base/periods.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Engine } from '../../engine/engine.ts';
@@ -25,7 +26,8 @@ import {
   readProject,
 } from '../features/projects/projects.ts';
 import { pruneConfigs, readPublished } from '../features/projects/published.ts';
-import { applyDocument, deleteObject } from '../objects/objects.ts';
+import { deleteObject } from '../objects/deletion.ts';
+import { applyDocument } from '../objects/objects.ts';
 import { admitOperation, completed } from '../objects/operationDocuments.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
 import {
@@ -41,6 +43,8 @@ import { automationStatus, observeProject, RAISE_FCV } from './status.ts';
 import { documentFor, type Translation, translate } from './translate.ts';
 
 const RETRY_REFUSED: Millis = waitingPeriod(30 * SECOND);
+/** A config is published only if it accepts its losses. */
+const PUBLISHED_LOSSES = LOSS_KINDS;
 
 interface Work {
   readonly deps: ApiDeps;
@@ -135,7 +139,7 @@ async function applyConfig(work: Work): Promise<Partial<ProjectStatus>> {
   if (database?.metadata.deletionTimestamp === null)
     await deleteObject(deps, keyOf(database), {
       keepVolumes: booleanAt(config, 'belay', 'deleteData') !== true,
-      keepBackups: true,
+      acceptLoss: PUBLISHED_LOSSES,
       manager: managerFor(project, 'MongoDB'),
     });
   return { appliedVersion: project.goal.version, users: [] };
@@ -165,13 +169,12 @@ async function applyDeployment(
   const apply = async (document: Loose): Promise<void> => {
     checkLease();
     const manager = managerFor(project, 'MongoDB');
-    // The config was published only with the confirmation that its retention needed.
     await applyDocument(deps, document, namespace, {
       dryRun: false,
       by: null,
       manager,
       exactVersion,
-      deleteBackups: true,
+      acceptLoss: PUBLISHED_LOSSES,
     });
   };
   await apply(documentFor(translation, await ownObject(deps.store, project, 'MongoDB', translation.name)));

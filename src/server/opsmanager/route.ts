@@ -4,8 +4,9 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { splitRoute } from '../../api/client.ts';
 import type { ApiKey } from '../../api/projects.ts';
-import type { Method, ResponseOf, Route, Routes } from '../../api/route.ts';
+import type { DeclaredRoute, Method, ResponseOf, Route, Routes } from '../../api/route.ts';
 import type { Json } from '../../api/schema.ts';
+import type { LossKind } from '../../base/lossKinds.ts';
 import type { ServerDeps } from '../features/pods/pods.ts';
 import { ApiError, parse } from '../features/projects/errors.ts';
 import { allowsProject } from '../features/projects/keys.ts';
@@ -29,8 +30,10 @@ export interface ProjectCall extends PublicCall {
   readonly project: Project;
 }
 
-export interface PublicRoute<Call = PublicCall> {
-  readonly method: Method;
+/** Every route but a GET declares the kinds that `lossesOf` can list for a request. */
+type Declared = { readonly method: 'GET' } | { readonly method: Method; readonly loses: readonly LossKind[] };
+
+export type PublicRoute<Call = PublicCall> = Declared & {
   readonly path: string;
   /** The name in the audit log. */
   readonly action: string;
@@ -40,7 +43,7 @@ export interface PublicRoute<Call = PublicCall> {
   readonly polled?: true;
   /** Returns the response body, or undefined for 204. */
   readonly handle: (call: Call) => unknown;
-}
+};
 
 /** A route below /groups/:groupId. The key's access to the project has been checked. */
 export type ProjectRoute = PublicRoute<ProjectCall>;
@@ -54,18 +57,18 @@ export function authorizeProject({ key, audit }: PublicCall, project: Project): 
 
 /** Declares one of Ops Manager's own routes, whose contract is Ops Manager's manual. */
 export const route = <Call>(
-  method: Method,
+  declared: 'GET' | Declared,
   path: string,
   action: string,
   handle: (call: Call) => unknown,
-): PublicRoute<Call> => ({ method, path, action, handle });
+): PublicRoute<Call> => ({ ...(declared === 'GET' ? { method: declared } : declared), path, action, handle });
 
 export type ProjectCallOf<R extends Route> = ProjectCall & { readonly body: z.output<R['body']> };
 
 /** Serves a route that `api/` declares. The handler gets the validated body. */
-export function serve<R extends Route, Call extends PublicCall>(
+export function serve<R extends DeclaredRoute, Call extends PublicCall>(
   action: string,
-  { route, id = action, body, audit, polled }: R,
+  { route, id = action, body, audit, polled, loses = [] }: R,
   handle: (call: Call & { readonly body: z.output<R['body']> }) => Returned<ResponseOf<R>>,
 ): PublicRoute<Call> {
   const { method, path } = splitRoute(route, '/');
@@ -73,6 +76,7 @@ export function serve<R extends Route, Call extends PublicCall>(
     method,
     path: path.replace(/\{(\w+)\}/g, ':$1'),
     action: id,
+    loses,
     ...(audit === 'secret-read' && { secret: true }),
     ...(polled && { polled }),
     handle: (call) => handle({ ...call, body: (body && parse(body, call.body)) as z.output<R['body']> }),

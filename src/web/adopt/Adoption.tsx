@@ -173,7 +173,8 @@ function Removal({
   children: ReactNode;
 }): ReactNode {
   const remove = async (): Promise<void> => {
-    await deleteObject('mongodb', metadata, { keepBackups: true });
+    // The other deployment keeps every write.
+    await deleteObject('mongodb', metadata, { acceptLoss: 'writes' });
     if (secret !== undefined) await deleteSecret({ namespace: metadata.namespace, name: secret });
     navigate('/');
   };

@@ -19,6 +19,7 @@ export class ApiError extends Error {
   readonly code: string | undefined;
   readonly fix: string | undefined;
   readonly problems: readonly Problem[];
+  readonly losses: ProblemDocument['losses'];
 
   constructor(status: number, body: Partial<ProblemDocument>) {
     super(body.detail ?? `the control plane answered with status ${status}`);
@@ -26,6 +27,7 @@ export class ApiError extends Error {
     this.code = body.code;
     this.fix = body.fix;
     this.problems = body.errors ?? [];
+    this.losses = body.losses;
   }
 }
 
@@ -85,10 +87,19 @@ export const invalidField = (path: string, message: string): ApiError =>
 const unanswered = new Set<string>();
 
 /** Repeating a creation that got no answer returns the object that the first request made, if it made one. */
-export async function createObject(plural: keyof Plurals, ns: string, body: unknown): Promise<ApiObject> {
+export async function createObject(
+  plural: keyof Plurals,
+  ns: string,
+  body: unknown,
+  acceptLoss?: string,
+): Promise<ApiObject> {
   const key = JSON.stringify(body);
   try {
-    return await call('POST namespaces/{ns}/{plural}', { params: { ns, plural }, body });
+    return await call('POST namespaces/{ns}/{plural}', {
+      params: { ns, plural },
+      body,
+      query: { acceptLoss },
+    });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     if (error.status === 0 || error.status >= 500) unanswered.add(key);
@@ -100,11 +111,13 @@ export async function createObject(plural: keyof Plurals, ns: string, body: unkn
   }
 }
 
+export type DeletionQuery = { readonly deleteBackups?: boolean; readonly acceptLoss?: string | undefined };
+
 /** Deletes the object that the user saw, never a newer one with its name. Status updates in between are retried. */
 export async function deleteObject(
   plural: keyof Plurals,
   seen: ObjectName & { readonly uid?: string },
-  query: { readonly keepBackups?: boolean; readonly deleteBackups?: boolean } = {},
+  query: DeletionQuery = {},
   attempts = 5,
 ): Promise<void> {
   const params = { ...at(seen).params, plural };

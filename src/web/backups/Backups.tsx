@@ -5,15 +5,14 @@ import { navigate } from 'wouter/use-browser-location';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import { isProblem } from '../../model/display/summary.ts';
 import { expectedExpiries } from '../../mongodb/plan/preview/expiry.ts';
-import { lostTimeText, timesLostWith } from '../../mongodb/plan/preview/lostTime.ts';
 import { desiredBackup } from '../../mongodb/plan/protection/backup/desired.ts';
 import { useAction } from '../api/action.ts';
 import { at, call, deleteObject, uniqueName, useRelated } from '../api/client.ts';
 import type { Backup, Restore, RestoreDrill } from '../api/types.ts';
+import { DeletionDialog } from '../change/Losses.tsx';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { isActive } from '../change/run.ts';
 import { type DatabaseProps, managerOf, useRights } from '../database/rights.ts';
-import { FormDialog } from '../ui/FormDialog.tsx';
 import { databaseUrl, utc, words } from '../ui/format.ts';
 import {
   Ago,
@@ -223,8 +222,6 @@ function keptUntil(time: number | undefined): ReactNode {
 function BackupList({ database, backups }: DatabaseProps & { backups: readonly Backup[] }): ReactNode {
   const { operate } = useRights(database);
   const [deleting, setDeleting] = useState<Backup>();
-  const shown = backups.filter(({ metadata }) => metadata.uid === deleting?.metadata.uid);
-  const [lost] = shown.length === 0 ? [] : lostTimeText(timesLostWith(shown, backups));
   const expiries = useMemo(() => {
     const { metadata, spec } = database;
     const own = backups.filter(({ status }) => (status?.source?.uid ?? metadata.uid) === metadata.uid);
@@ -320,17 +317,15 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
         }}
       />
       {deleting && (
-        <FormDialog
+        <DeletionDialog
           title={`Delete backup of ${database.metadata.namespace}/${database.metadata.name}`}
           submit="Delete backup"
-          confirm={deleting.metadata.name}
-          action={() => deleteObject('backups', deleting.metadata)}
+          plural="backups"
+          object={deleting.metadata}
           onClose={() => setDeleting(undefined)}
         >
-          {deleting.metadata.finalizers
-            ? `Its files are deleted permanently${lost ? `, and ${lost} is lost` : ''}.`
-            : 'It was imported, so its files stay on the storage.'}
-        </FormDialog>
+          {!deleting.metadata.finalizers && 'It was imported, so its files stay on the storage.'}
+        </DeletionDialog>
       )}
     </Card>
   );

@@ -1,8 +1,11 @@
 /** The guided restore: what to restore, to when, and where. It ends in the review of a plan. */
+
 import { Button, Checkbox, Group, NativeSelect, Radio, Textarea, TextInput } from '@mantine/core';
 import { type ReactNode, useEffect, useState } from 'react';
 import { Link } from 'wouter';
 import { navigate } from 'wouter/use-browser-location';
+import type { Chosen } from '../../api/latestTarget.ts';
+import type { Loss } from '../../base/lossKinds.ts';
 import { formatList, type Millis } from '../../base/units.ts';
 import { selectorsOf } from '../../model/display/destructiveWrites.ts';
 import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
@@ -164,7 +167,7 @@ function Flow({ database, points }: Props): ReactNode {
           <WhereDatabase database={database} form={form} set={set} />
         )}
       </Card>
-      <Finish database={database} form={form} source={source.ok ? source.value : undefined} />
+      <Finish database={database} points={points} form={form} source={source.ok ? source.value : undefined} />
     </>
   );
 }
@@ -476,25 +479,27 @@ function placeText(form: Form, name: string): string {
 }
 
 /** Sums up the answers, and opens the plan. */
-function Finish({ database, form, source }: DatabaseProps & { form: Answers; source?: Source }): ReactNode {
+function Finish({ database, points, form, source }: Props & { form: Answers; source?: Source }): ReactNode {
   const { name, namespace } = database.metadata;
   const [job, setJob] = useState<Job>();
   const { what, where } = form;
   const namespaces = namespacesOf(form);
   const isComplete = source !== undefined && (what === 'database' || namespaces.length > 0);
-  const review = ({ backup, target }: Source): void => {
-    const from = { backup: backup.name, ...target };
+  const review = (from: Chosen['target'], losses?: readonly Loss[]): void => {
+    const open = (title: string, spec: object): void => setJob({ title, kind: 'Restore', spec, losses });
     const whole = { ...from, ...(form.pausesExpiry && { pauseExpiry: true }) };
     const inPlace = { ...whole, previousData: form.keepsData ? 'Keep' : 'Discard' };
     if (what !== 'database' && form.replaces) {
       const spec = { ...inPlace, namespaces, replace: true, ...(form.restoresUsers && { users: 'Include' }) };
-      setJob({ title: `Replace ${formatList(namespaces)} in ${namespace}/${name}`, kind: 'Restore', spec });
+      open(`Replace ${formatList(namespaces)} in ${namespace}/${name}`, spec);
     } else if (what !== 'database') {
       const spec = { ...from, namespaces, restoreAs: restoredName(form) };
-      setJob({ title: `Restore ${formatList(namespaces)} as ${spec.restoreAs}`, kind: 'Restore', spec });
+      open(`Restore ${formatList(namespaces)} as ${spec.restoreAs}`, spec);
     } else if (where === 'inPlace') {
-      setJob({ title: `Restore ${namespace}/${name}`, kind: 'Restore', spec: inPlace });
+      open(`Restore ${namespace}/${name}`, inPlace);
     } else {
+      // A backup that has just finished may not be listed yet. The newest one has the same layout.
+      const backup = points.find((each) => each.name === from.backup) ?? points[0]!;
       const spec = cloneSpecOf(database, backup, {
         ...(form.moment.kind === 'latest' && { pauseExpiry: false }),
         ...whole,
@@ -520,7 +525,7 @@ function Finish({ database, form, source }: DatabaseProps & { form: Answers; sou
       <ReviewButton
         key={addressOf(form)}
         database={database}
-        moment={form.moment}
+        selection={what === 'database' ? {} : { namespaces, replace: true }}
         source={isComplete ? source : undefined}
         review={review}
       />

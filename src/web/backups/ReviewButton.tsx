@@ -1,54 +1,57 @@
-/** Opens the plan of a guided restore. For the latest data, the running members first upload their newest writes. */
+/** Opens the plan of a guided restore. For the latest data, the control plane first chooses the target. */
 import { Button } from '@mantine/core';
 import { type ReactNode, useEffect, useEffectEvent, useState } from 'react';
-import { UPLOAD_IDLE_LIMIT, waitForUpload } from '../../api/uploadWait.ts';
-import { formatDuration } from '../../base/units.ts';
+import type { LatestRequest } from '../../api/backups.ts';
+import { type Chosen, latestTarget } from '../../api/latestTarget.ts';
+import { BelayError } from '../../base/error.ts';
+import { kindsOf, refusedAmong } from '../../base/losses.ts';
+import type { Loss, LossKind } from '../../base/lossKinds.ts';
 import { useRequest } from '../api/action.ts';
 import { ApiError, call } from '../api/client.ts';
+import { LossList, useAcceptance } from '../change/Losses.tsx';
 import type { DatabaseProps } from '../database/rights.ts';
+import { capitalize } from '../ui/format.ts';
 import { Failure, Notice } from '../ui/parts.tsx';
-import { pointsOf, type Source, sourceOf } from './restoreChoice.ts';
-import type { Moment } from './restoreForm.ts';
-
-const WITHOUT_LATEST_WRITES = 'To restore without them, choose "A point in time" or "A backup" in step 2.';
+import type { Source } from './restoreChoice.ts';
 
 interface Props extends DatabaseProps {
-  readonly moment: Moment;
   /** Undefined while an answer is missing. */
   readonly source: Source | undefined;
-  readonly review: (source: Source) => void;
+  /** The fields of the Restore that decide which backup fits. */
+  readonly selection: Omit<LatestRequest, 'database'>;
+  readonly review: (target: Chosen['target'], losses?: readonly Loss[]) => void;
 }
 
+const sleep = (millis: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, millis));
+
 /** Give it a new key when an answer changes, so that an upload that ends afterwards opens no plan. */
-export function ReviewButton({ database, moment, source, review }: Props): ReactNode {
-  const [isSlow, setSlow] = useState(false);
-  const upload = useRequest(async (name: string): Promise<Source> => {
-    setSlow(false);
-    const params = { ns: database.metadata.namespace, name };
-    const { backup, done } = await waitForUpload(call, params, () => setSlow(true));
-    if (!done) {
-      const detail = `The upload has made no progress for ${formatDuration(UPLOAD_IDLE_LIMIT)}.`;
-      throw new ApiError(409, { detail, fix: WITHOUT_LATEST_WRITES });
-    }
-    const latest = sourceOf(database, pointsOf(database, [backup]), moment);
-    if (!latest.ok) throw new Error(latest.error);
-    return latest.value;
+export function ReviewButton({ database: { metadata }, source, selection, review }: Props): ReactNode {
+  const [waiting, setWaiting] = useState<string>();
+  const latest = useRequest((acceptLoss: readonly LossKind[]): Promise<Chosen> => {
+    setWaiting(undefined);
+    const wait = { call, sleep, onWaiting: ({ message }: { message: string }) => setWaiting(message) };
+    return latestTarget(wait, metadata.namespace, { ...selection, database: metadata.name }, { acceptLoss });
   });
-  const onUploaded = useEffectEvent(review);
-  useEffect(() => upload.data && onUploaded(upload.data), [upload.data]);
-  const start = (chosen: Source): void =>
-    moment.kind === 'latest' ? upload.mutate(chosen.backup.name) : review(chosen);
+  const onChosen = useEffectEvent(review);
+  useEffect(() => latest.data && onChosen(latest.data.target, latest.data.losses), [latest.data]);
+  const { error } = latest;
+  const refused = refusedAmong(error instanceof ApiError || error instanceof BelayError ? error.losses : []);
+  const { isAccepted, checkboxes } = useAcceptance(refused);
+  const start = ({ target }: Source): void =>
+    target ? review(target) : latest.mutate(isAccepted ? kindsOf(refused) : []);
   return (
     <>
-      <Button disabled={!source} loading={upload.isPending} onClick={() => source && start(source)}>
+      <Button disabled={!source} loading={latest.isPending} onClick={() => source && start(source)}>
         Review the plan…
       </Button>
-      {upload.isPending && isSlow && (
-        <Notice tone="warn" title="The latest writes are still being uploaded">
-          {WITHOUT_LATEST_WRITES}
+      {latest.isPending && waiting && (
+        <Notice tone="warn" title="Waiting for the latest writes">
+          {capitalize(waiting)}. To restore without them, choose "A point in time" or "A backup" in step 2.
         </Notice>
       )}
-      <Failure error={upload.error} title="The latest writes cannot be restored" />
+      <LossList losses={refused} />
+      {checkboxes}
+      {refused.length === 0 && <Failure error={error} title="The latest writes cannot be restored" />}
     </>
   );
 }

@@ -7,14 +7,10 @@ import { formatMoment, type Millis, SECOND } from '../../base/units.ts';
 import { describeRow } from '../../model/display/destructiveWrites.ts';
 import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
 import { type Loose, mapAt } from '../../model/schema/paths.ts';
-import { withoutReplaced } from '../../mongodb/plan/protection/backup/catalog/latest.ts';
 import {
   type Candidate,
-  latestProblem,
-  latestTargetOf,
   type RestoreTarget,
   reachOf,
-  replacedDataProblem,
   selectBackup,
 } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
@@ -58,8 +54,8 @@ export const restoreUrl = ({ metadata }: MongoDB, moment?: Moment): string =>
   databaseUrl(metadata, 'restore') + (moment ? `?${new URLSearchParams(momentParameters(moment))}` : '');
 
 export interface Source {
-  readonly backup: Point;
-  readonly target: RestoreTarget;
+  /** The fields of the Restore. Absent for the latest data, whose target the control plane chooses. */
+  readonly target?: RestoreTarget & { readonly backup: string };
   readonly at: Millis;
   /** The restored data has the writes before this oplog position. */
   readonly position: string;
@@ -73,24 +69,23 @@ export function sourceOf(
   points: readonly Point[],
   moment: Moment,
 ): Result<Source, string> {
-  const select = (wanted: object, rest: Omit<Source, 'backup'>, from = points): Result<Source, string> => {
+  const select = (
+    wanted: object,
+    rest: Omit<Source, 'target'> & { target: RestoreTarget },
+    from = points,
+  ): Result<Source, string> => {
     const found = selectBackup(from, { database: metadata.name, uid: metadata.uid, ...wanted });
-    return found.ok ? ok({ backup: found.value as Point, ...rest }) : found;
+    return found.ok ? ok({ ...rest, target: { backup: found.value.name, ...rest.target } }) : found;
   };
   const startOf = (second: Millis): string => `${Math.floor(second / SECOND)}:0`;
   if (moment.kind === 'latest') {
-    const found = selectBackup(withoutReplaced(points, metadata), {
-      database: metadata.name,
-      uid: metadata.uid,
-      latest: true,
+    if (points.length === 0) return err('There is no backup.');
+    const at = Math.max(...points.map(reachOf));
+    return ok({
+      at,
+      position: startOf(at + SECOND),
+      text: `with its latest writes (saved until ${utc(at)} UTC)`,
     });
-    if (!found.ok) return found;
-    const problem = replacedDataProblem(found.value) ?? latestProblem(found.value);
-    if (problem !== null) return err(problem);
-    const [target, at] = [latestTargetOf(found.value), reachOf(found.value)];
-    const position = target.oplogPosition ?? startOf(target.pointInTime ? at : at + SECOND);
-    const text = `with its latest writes (saved until ${utc(at)} UTC)`;
-    return ok({ backup: found.value as Point, target, at, position, text });
   }
   if (moment.kind === 'backup') {
     const at = points.find(({ name }) => name === moment.backup)?.at ?? 0;

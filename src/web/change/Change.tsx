@@ -22,6 +22,7 @@ import { saveDraft, useDraft } from '../ui/drafts.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Card, Empty, Notice, PageHeader, SmallButton } from '../ui/parts.tsx';
 import { metadataChanges, rebase, withFields } from './draft.ts';
+import { acceptLossOf } from './Losses.tsx';
 import { Review, usePlan } from './Review.tsx';
 import { lastStepTime, saveRun } from './run.ts';
 import { SpecForm } from './SpecForm.tsx';
@@ -67,7 +68,7 @@ async function replace(base: MongoDB, document: unknown, plan: Plan, attempts = 
     return await call('PUT namespaces/{ns}/mongodb/{name}', {
       ...at(base.metadata),
       body: document,
-      query: plan.deletes === undefined ? {} : { deleteBackups: true },
+      query: { acceptLoss: acceptLossOf(plan.losses) },
       headers: { 'if-match': current.metadata.resourceVersion },
     });
   } catch (error) {
@@ -160,7 +161,7 @@ export function Change({
     const after = base ? await lastStepTime(base.metadata) : 0;
     const stored = await (base
       ? replace(base, document?.value, reviewed)
-      : (createObject('mongodb', ns, document?.value) as Promise<MongoDB>));
+      : (createObject('mongodb', ns, document?.value, acceptLossOf(reviewed.losses)) as Promise<MongoDB>));
     if (stored === null) return;
     saveDraft(draftKey, undefined);
     onApplied?.();

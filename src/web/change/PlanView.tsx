@@ -5,6 +5,7 @@ import type { Plan, PlanStep, VotesRow } from '../../api/preview.ts';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import { words } from '../ui/format.ts';
 import { Notice, Pill, Stat } from '../ui/parts.tsx';
+import { LossList } from './Losses.tsx';
 import { isDestructive, isDisruptive, isRestart, type StepProgress, stepTitle } from './steps.ts';
 
 export const PlanView = ({ plan }: { plan: Plan }): ReactNode => (
@@ -20,6 +21,7 @@ export const PlanView = ({ plan }: { plan: Plan }): ReactNode => (
     ) : (
       plan.steps.length > 0 && <Impact steps={plan.steps} />
     )}
+    <LossList losses={plan.losses?.filter(({ description }) => description !== plan.destroys)} />
     {plan.refusals.map(({ by, detail, fix }) => (
       <Notice key={detail} tone="bad" title={`Blocked: ${words(by)}`}>
         {detail}

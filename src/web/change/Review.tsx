@@ -5,6 +5,8 @@ import { keepPreviousData, type UseQueryResult, useQuery } from '@tanstack/react
 import { type ReactNode, useRef, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import type { Plan } from '../../api/preview.ts';
+import { kindsOf } from '../../base/losses.ts';
+import type { Loss } from '../../base/lossKinds.ts';
 import { formatCount } from '../../base/units.ts';
 import { useRequest } from '../api/action.ts';
 import { at, call, createObject, hasStatus, jobOf } from '../api/client.ts';
@@ -12,6 +14,7 @@ import type { MongoDB } from '../api/types.ts';
 import { Dialog, FormFailure } from '../ui/FormDialog.tsx';
 import { databaseUrl } from '../ui/format.ts';
 import { Failure, Loading, Notice, SmallButton } from '../ui/parts.tsx';
+import { acceptLossOf, LossList, useAcceptance } from './Losses.tsx';
 import { PlanView } from './PlanView.tsx';
 import { lastStepTime, saveRun } from './run.ts';
 import { isDestructive, needsNewReview } from './steps.ts';
@@ -91,6 +94,7 @@ export function Review({
     reviewed.current = fresh;
     setReplanned(fresh);
   });
+  const { isAccepted, checkboxes } = useAcceptance(plan?.losses);
   if (query.error)
     return (
       <>
@@ -106,8 +110,10 @@ export function Review({
   const covers = (confirmed: Plan | undefined): boolean =>
     confirmed !== undefined && !needsNewReview(confirmed, plan);
   const text = covers(typed.plan) ? typed.text : '';
-  const deletes = (plan.destroys ?? plan.deletes) !== undefined || plan.steps.some(isDestructive);
-  const destructive = deletes || losesData === true;
+  const kinds = kindsOf(plan.losses ?? []);
+  const deletes =
+    kinds.some((kind) => kind !== 'protection' && kind !== 'way-back') || plan.steps.some(isDestructive);
+  const destructive = deletes || losesData === true || kinds.includes('way-back');
   const blocked = plan.refusals.length > 0;
   return (
     <>
@@ -128,6 +134,7 @@ export function Review({
             onChange={(event) => setAccepted(event.target.checked ? plan : undefined)}
           />
         )}
+        {checkboxes}
         {destructive && (
           <TextInput
             label={`Type ${name} to confirm`}
@@ -146,7 +153,7 @@ export function Review({
           <Button
             color={destructive ? 'red.9' : undefined}
             loading={submit.isPending}
-            disabled={busy || (destructive && text !== name) || (blocked && !covers(accepted))}
+            disabled={busy || !isAccepted || (destructive && text !== name) || (blocked && !covers(accepted))}
             onClick={() => submit.mutate(reviewed.current ?? plan)}
           >
             {label}
@@ -162,11 +169,13 @@ export interface Job {
   readonly kind: 'Operation' | 'Restore';
   readonly spec: object;
   readonly losesData?: boolean;
+  /** The losses that the choice of its target has. */
+  readonly losses?: readonly Loss[] | undefined;
 }
 
 export function JobDialog({
   database,
-  job: { title, kind, spec, losesData },
+  job: { title, kind, spec, losesData, losses },
   onClose,
 }: {
   database: MongoDB;
@@ -180,7 +189,7 @@ export function JobDialog({
   const query = usePlan({ plural, ns: metadata.namespace }, document);
   const apply = async (plan: Plan): Promise<void> => {
     const after = await lastStepTime(metadata);
-    const created = await createObject(plural, metadata.namespace, document);
+    const created = await createObject(plural, metadata.namespace, document, acceptLossOf(plan.losses));
     saveRun(database, { title, plan, after, goal: `${plural}/${created.metadata.name}` });
     onClose();
     navigate(databaseUrl(metadata, 'activity'));
@@ -192,6 +201,7 @@ export function JobDialog({
           The plan includes its remaining steps.
         </Notice>
       )}
+      <LossList losses={losses} />
       <Review
         query={query}
         namespace={metadata.namespace}
@@ -222,7 +232,7 @@ export function PatchDialog({
     const stored = await call('PATCH namespaces/{ns}/mongodb/{name}', {
       ...at(metadata),
       body: patch,
-      query: plan.deletes === undefined ? {} : { deleteBackups: true },
+      query: { acceptLoss: acceptLossOf(plan.losses) },
     });
     saveRun(stored, { title, plan, after, goal: stored.metadata.generation });
     onClose();

@@ -33,19 +33,19 @@ export const isDestructive = ({ effect }: PlanStep): boolean => effect === 'Dele
 
 /** Whether `fresh` does anything that the reader of `reviewed` has not accepted. Doing less is fine. */
 export function needsNewReview(reviewed: Plan, fresh: Plan): boolean {
-  const risks = ({ steps, refusals }: Plan): string[] => [
+  const risks = ({ steps, refusals, losses = [] }: Plan): string[] => [
     ...steps
       .filter(isDisruptive)
       .map(({ verb, targets, impact, votes }) => JSON.stringify([verb, targets, impact, votes?.after])),
     ...refusals.map(({ by }) => by),
+    ...losses.map(({ description }) => description),
   ];
   const accepted = risks(reviewed);
   for (const risk of risks(fresh)) {
     if (!accepted.includes(risk)) return true;
     accepted.splice(accepted.indexOf(risk), 1);
   }
-  if (fresh.deletes !== undefined && fresh.deletes !== reviewed.deletes) return true;
-  return reviewed.destroys !== fresh.destroys || !equalValues(reviewed.changes, fresh.changes);
+  return !equalValues(reviewed.changes, fresh.changes);
 }
 
 export interface StepProgress {

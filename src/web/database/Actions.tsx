@@ -3,13 +3,11 @@ import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import type { OperationType } from '../../model/index.ts';
 import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
-import { BACKUPS_ONLY_DELETION, unsavedWritesText } from '../../model/kinds/deletion.ts';
+import { BACKUPS_ONLY_DELETION } from '../../model/kinds/deletion.ts';
 import { seriesOf } from '../../model/mongodb/series.ts';
-import { deleteObject } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
+import { DeletionDialog } from '../change/Losses.tsx';
 import { type Job, JobDialog } from '../change/Review.tsx';
-import { FormDialog } from '../ui/FormDialog.tsx';
-import { Notice } from '../ui/parts.tsx';
 import { RotateCa } from './RotateCa.tsx';
 import { type DatabaseProps, useRights } from './rights.ts';
 
@@ -75,38 +73,27 @@ export function Actions({ database }: DatabaseProps): ReactNode {
 
 export function DeleteDatabase({ database, onClose }: DatabaseProps & { onClose: () => void }): ReactNode {
   const { metadata, spec } = database;
-  const unsaved = unsavedWritesText(database);
-  const remove = async ({ keep }: Readonly<Record<string, string>>): Promise<void> => {
-    await deleteObject(
-      'mongodb',
-      metadata,
-      keep === undefined ? { deleteBackups: true } : { keepBackups: true },
-    );
-    navigate('/');
-  };
+  const [keepsBackups, setKeepsBackups] = useState(true);
   return (
-    <FormDialog
+    <DeletionDialog
       title={`Delete ${metadata.namespace}/${metadata.name}`}
       submit="Delete database"
-      confirm={metadata.name}
-      action={remove}
+      plural="mongodb"
+      object={metadata}
+      query={{ deleteBackups: !keepsBackups }}
+      onDeleted={() => navigate('/')}
       onClose={onClose}
     >
-      {isBackupsOnlySpec(spec) ? (
-        <Notice tone="warn" title="The backups of this replica set end">
-          {BACKUPS_ONLY_DELETION}
-        </Notice>
-      ) : (
-        <Notice tone="bad" title="All its data is deleted permanently">
-          To stop the database and keep its volumes, suspend it instead.
-        </Notice>
-      )}
-      {unsaved && (
-        <Notice tone="bad" title="Its backups lack the latest writes">
-          {unsaved}
-        </Notice>
-      )}
-      <Checkbox name="keep" label="Keep its backups and saved oplog" defaultChecked />
-    </FormDialog>
+      <div>
+        {isBackupsOnlySpec(spec)
+          ? BACKUPS_ONLY_DELETION
+          : 'To stop the database and keep its volumes, suspend it instead.'}
+      </div>
+      <Checkbox
+        label="Keep its backups and saved oplog"
+        checked={keepsBackups}
+        onChange={({ target }) => setKeepsBackups(target.checked)}
+      />
+    </DeletionDialog>
   );
 }

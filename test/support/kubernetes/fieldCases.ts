@@ -35,6 +35,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/\.votes$/, 1],
   [/\.priority$/, '2'],
   [/\.(hidden|arbiterOnly)$|^(paused|suspend|deletionProtection)$/, true],
+  [/^acceptLoss$/, ['protection']],
   [/secondaryDelaySecs$/, 60],
   [/shardNames$/, ['NAME-0']],
   [/(cluster|external)Domain$/, 'example.com'],

@@ -1,5 +1,7 @@
 /** A database with a recovery window on a `ModelStorage`. Belay's own functions plan, list, expire and delete its backups. */
+
 import { hash } from 'node:crypto';
+import { refuseLosses } from '../../../src/base/losses.ts';
 import { DAY, HOUR, type Millis, SECOND } from '../../../src/base/units.ts';
 import { storedNameOf } from '../../../src/model/kinds/backup.ts';
 import { BACKUP_FINALIZER } from '../../../src/mongodb/effects/core/names.ts';
@@ -37,6 +39,7 @@ import { EPOCH_STEP } from '../../../src/protocol/dataDirectory.ts';
 import type { OpTime } from '../../../src/protocol/oplogRanges.ts';
 import type { SnapshotMetadata } from '../../../src/protocol/snapshot.ts';
 import { backupDeletion } from '../../../src/server/objects/backupDeletions.ts';
+import { deletionLosses } from '../../../src/server/objects/losses.ts';
 import { BackupFixture } from './backups.ts';
 import { type Data, ModelStorage, SET } from './modelStorage.ts';
 
@@ -116,7 +119,10 @@ export class Histories {
 
   readonly #store = {
     get: async (key: Key) => this.#get(key),
-    list: async ({ kind }: Key) => ({ items: kind === 'Backup' ? this.backups : [], continue: null }),
+    list: async ({ kind }: Key) => ({
+      items: { Backup: this.backups, MongoDB: [this.#database] }[kind] ?? [],
+      continue: null,
+    }),
     loadState: async () => ({ value: this.#state }),
     create: async ({ name, spec, status, finalizers = [] }: Key & Record<string, unknown>) => {
       const identity = { namespace: 'default', name, uid: `${name}/${this.now}`, annotations: {} };
@@ -295,7 +301,9 @@ export class Histories {
 
   /** As the API does. Throws if that refuses. */
   async delete(backup: BackupObject): Promise<void> {
-    const change = await backupDeletion(this.#deps as never, backup, {});
+    const deletion = { keepVolumes: false };
+    const change = await backupDeletion(this.#deps as never, backup, deletion);
+    refuseLosses(await deletionLosses(this.#deps as never, backup, deletion));
     await this.#store.update({ kind: 'Backup', name: backup.metadata.name }, change);
   }
 

@@ -1,9 +1,13 @@
 /** A storage whose snapshots and segments hold numbered writes, and a restore from it that uses none of Belay's rules. */
+
 import { posix } from 'node:path';
+import { keyFileOf, segmentKey } from '../../../src/backup/archive/layout.ts';
+import { storedArchive } from '../../../src/backup/archive/method.ts';
+import type { StoredFile } from '../../../src/backup/storage/files.ts';
 import { withCheckedContinuations } from '../../../src/backup/stored/continuations.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import { snapshotBackup } from '../../../src/protocol/backupInfo.ts';
-import type { OplogRange, OpTime } from '../../../src/protocol/oplogRanges.ts';
+import type { OpTime } from '../../../src/protocol/oplogRanges.ts';
 import type { SnapshotMetadata } from '../../../src/protocol/snapshot.ts';
 import type { StorageCommand, StoredBackups } from '../../../src/protocol/storageCommands.ts';
 
@@ -23,21 +27,29 @@ interface Directory {
 }
 
 export const SET = 'orders';
-const RESTORED = { endCode: 'Restored', endReason: 'the database was restored' } as const;
 const isAt = (a: OpTime, b: OpTime): boolean => a.seconds === b.seconds && a.term === b.term;
 
-function rangesOf(segments: readonly Segment[]): readonly OplogRange[] {
-  const chains: { first: OpTime; limit: OpTime }[] = [];
-  for (const { after, last } of segments) {
-    const chain = chains.at(-1);
-    if (chain && isAt(chain.limit, after)) chain.limit = last;
-    else chains.push({ first: after, limit: last });
-  }
-  return chains.map(({ first, limit }, index) => ({
-    ...{ start: first.seconds * SECOND, end: limit.seconds * SECOND, first },
-    limit: { ...limit, increment: limit.increment + 1 },
-    ...(index < chains.length - 1 && RESTORED),
-  }));
+const positionOf = ({ seconds, increment, term }: OpTime) => ({
+  ts: (BigInt(seconds) << 32n) | BigInt(increment),
+  term: BigInt(term),
+});
+
+/** The files of the segments. A segment that does not continue the previous one begins a timeline. */
+function filesOf(segments: readonly Segment[]): readonly StoredFile[] {
+  const keys = [...Map.groupBy(segments, ({ archive }) => archive)].flatMap(([archive, own]) => {
+    let timeline = 0;
+    const names = own.map(({ after, last }, index) => {
+      if (index === 0 || !isAt(own[index - 1]!.last, after)) timeline++;
+      return segmentKey(
+        archive,
+        { timeline, start: positionOf(after), end: positionOf(last), plainBytes: 1 },
+        'a',
+        1,
+      );
+    });
+    return [keyFileOf(archive, 'a'), ...names];
+  });
+  return keys.map((key) => ({ key, size: 1, version: '' }));
 }
 
 export class ModelStorage {
@@ -52,21 +64,21 @@ export class ModelStorage {
     this.at(path).segments = [...this.at(path).segments, segment];
   }
 
-  #unchecked(path: string): readonly StoredBackups[] {
-    return [...this.directories].flatMap(([own, { snapshots, segments }]) => {
-      if (own !== path && posix.dirname(own) !== path) return [];
-      const archives = [...Map.groupBy(segments, ({ archive }) => archive)];
-      return {
-        prefix: posix.relative(path, own),
-        backups: [...snapshots.values()].map(({ metadata }) => snapshotBackup(metadata)),
-        ranges: [],
-        archiveRanges: Object.fromEntries(archives.map(([name, own]) => [name, rangesOf(own)])),
-      };
-    });
+  /** Belay's own listing computes the ranges from the names of the files. */
+  async #unchecked(path: string): Promise<readonly StoredBackups[]> {
+    const found: StoredBackups[] = [];
+    for (const [own, { snapshots, segments }] of this.directories) {
+      if (own !== path && posix.dirname(own) !== path) continue;
+      const backups = [...snapshots.values()].map(({ metadata }) => snapshotBackup(metadata));
+      const directory = { matching: () => filesOf(segments), fork: null };
+      const { highestTerm: _, ...ranges } = await storedArchive.ranges(directory as never, backups);
+      found.push({ prefix: posix.relative(path, own), backups, ranges: [], ...ranges });
+    }
+    return found;
   }
 
-  list(path: string): Promise<readonly StoredBackups[]> {
-    return withCheckedContinuations(this.#unchecked(path), async (other) =>
+  async list(path: string): Promise<readonly StoredBackups[]> {
+    return withCheckedContinuations(await this.#unchecked(path), (other) =>
       this.#unchecked(posix.join(path, other)),
     );
   }

@@ -265,6 +265,7 @@ function errorOf(data: unknown, status: number): BelayError {
     retry: (body.status ?? status) >= 500 ? 'later' : 'never',
     fix: body.fix,
     problems: body.errors ?? [],
+    losses: body.losses,
   });
 }
 

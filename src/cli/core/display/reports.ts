@@ -15,7 +15,8 @@ export interface Report {
   readonly title: string;
   /** The outcome in words, such as `was not applied`. */
   readonly what: string;
-  readonly error: Pick<BelayError, 'code' | 'message' | 'problems'> & { readonly fix?: string | undefined };
+  readonly error: Pick<BelayError, 'code' | 'message' | 'problems'> &
+    Partial<Pick<BelayError, 'fix' | 'losses'>>;
 }
 
 interface Row {
@@ -192,7 +193,14 @@ export async function report(context: Context, reports: readonly Report[]): Prom
   const same = reports.every((each) => each.error.code === first?.error.code);
   const detail = `${formatCount(reports.length, 'document')} refused`;
   // The error has the same fields as those that `main.ts` prints.
-  const error = { code: same ? first?.error.code : 'Invalid', detail, fix: first?.error.fix, errors };
+  const losses = reports.flatMap((each) => each.error.losses ?? []);
+  const error = {
+    code: same ? first?.error.code : 'Invalid',
+    detail,
+    fix: first?.error.fix,
+    errors,
+    ...(losses.length > 0 && { losses }),
+  };
   context.terminal.err(await asText(error, format));
 }
 

@@ -1,22 +1,20 @@
 /** `belay backup` and `belay restore`. */
 
+import type { Waiting } from '../../../api/backups.ts';
+import { latestTarget } from '../../../api/latestTarget.ts';
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError, refused, usage } from '../../../base/error.ts';
+import { refused, usage } from '../../../base/error.ts';
+import { refuseLosses } from '../../../base/losses.ts';
+import type { Loss } from '../../../base/lossKinds.ts';
 import { parsePosition, pointOf } from '../../../base/oplogPosition.ts';
-import { formatCount, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { unsavedWritesText } from '../../../model/kinds/deletion.ts';
+import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
-import { withoutReplaced } from '../../../mongodb/plan/protection/backup/catalog/latest.ts';
 import {
   type Candidate,
-  continuedBy,
-  latestProblem,
-  latestTargetOf,
   type RestoreTarget,
   reachOf,
-  replacedDataProblem,
   selectBackup,
   selectorFor,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
@@ -30,6 +28,7 @@ import { parseDirectory } from '../../../protocol/backupDirectory.ts';
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
 import { type Context, inform, kindOf, warn } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
+import { acceptLossQuery, type LossOptions, warnOfLosses } from '../../core/input/losses.ts';
 import { create, followJob, jobDocument, show, showResult } from '../../core/jobs.ts';
 import { flag, type Options, text, type WaitOptions } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
@@ -48,8 +47,6 @@ import {
   onStorage,
   onWorkingStorage,
   unsavedOplogFix,
-  withLastWrites,
-  withUploadedWrites,
   workingCopy,
 } from './restorePoint.ts';
 
@@ -64,7 +61,11 @@ async function awaitJob(context: Context, job: ApiObject, options: Options): Pro
 }
 
 const runJob = async (context: Context, document: Loose, options: Options): Promise<void> =>
-  awaitJob(context, await create(context, document), options);
+  awaitJob(
+    context,
+    await create(context, document, acceptLossQuery((options as LossOptions).acceptLoss)),
+    options,
+  );
 
 type Job = ApiObject<'Backup' | 'Restore'>;
 
@@ -79,32 +80,6 @@ const lacksTarget = ({ backup, time, position }: Options): boolean =>
 
 const wantsLatest = (options: Options): boolean => options['time'] === LATEST || lacksTarget(options);
 
-/** The values of --time and --position, with `latest` resolved for this backup. */
-async function targetOf(context: Context, backup: string, options: Options): Promise<RestoreTarget> {
-  const oplogPosition = text(options, 'position');
-  if (!wantsLatest(options)) return { pointInTime: text(options, 'time'), oplogPosition };
-  const namespace = text(options, 'backupNamespace') ?? context.namespace;
-  const listed = await withLastWrites(context, namespace, backup);
-  const object = flag(options, 'plan') ? listed : await withUploadedWrites(context, listed);
-  if (object.status?.state === 'Missing')
-    throw new BelayError('Refused', `backup ${backup} is Missing, so the end of its oplog is unknown`, {
-      retry: 'later',
-      fix: 'bring its files back and wait for the next storage check, or pass --backup without --time',
-    });
-  const mayContinue = object.status?.rangeEndCode === 'SegmentLost' && options['storage'] === undefined;
-  const others = mayContinue ? await listCandidates({ ...context, namespace }) : [];
-  const candidate = continuedBy(
-    others.map(({ status }) => status),
-    candidateOf(object),
-  );
-  const replaced = lacksTarget(options) ? replacedDataProblem(candidate) : null;
-  if (replaced !== null)
-    throw refused(replaced, 'wait for a backup; for the earlier data, add --time latest');
-  const problem = latestProblem(candidate);
-  if (problem !== null) throw refused(problem, 'to restore to a time, pass it as --time');
-  return latestTargetOf(candidate);
-}
-
 const fallbackOf = (options: Options): Loose => (options['storage'] === undefined ? {} : { fallback: false });
 
 function usersOf(options: Options): string | undefined {
@@ -112,27 +87,62 @@ function usersOf(options: Options): string | undefined {
   return flag(options, 'users') ? 'Include' : undefined;
 }
 
-/** How long a command waits for the backup of restored data. A recovery window has it within seconds. */
-const CONTINUATION_WAIT: Millis = MINUTE;
-
-async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
-  for (let waited = 0; ; waited += SECOND) {
-    const backup = await findBackup(context, database, options);
-    const isEarly = lacksTarget(options) && backup.status.continuous && replacedDataProblem(backup) !== null;
-    if (!isEarly || waited >= CONTINUATION_WAIT) return backup;
-    if (waited === 0) inform(context, `waiting until the current data of ${database} is restorable`);
-    await context.io.sleep(SECOND, new AbortController().signal);
-  }
+/** The backup, and how far its oplog is replayed. `losses` are the writes that a restore of the latest data leaves out. */
+interface Choice {
+  readonly target: RestoreTarget & { readonly backup: string };
+  readonly losses?: readonly Loss[];
 }
 
+/** The control plane chooses the latest target. Without a database, the named backup can be of any. */
+async function chooseLatest(
+  context: Context,
+  database: string | undefined,
+  options: Options,
+): Promise<Choice> {
+  const { client, io } = context;
+  const storage = text(options, 'storage');
+  // A mistyped name must not look like a storage without backups.
+  if (storage !== undefined) await read(context, 'backupstorages', storage);
+  const request = {
+    database,
+    backup: text(options, 'backup'),
+    storage,
+    evenIfReplaced: !lacksTarget(options),
+    namespaces: options['collection'] as readonly string[] | undefined,
+    restoreAs: text(options, 'as'),
+    replace: flag(options, 'replace') || undefined,
+    users: usersOf(options),
+  };
+  const wait = {
+    call: client.call,
+    sleep: (millis: Millis) => io.sleep(millis, new AbortController().signal),
+    onWaiting: ({ message, fix }: Waiting) => inform(context, `waiting: ${message}; ${fix}`),
+  };
+  const namespace = text(options, 'backupNamespace') ?? context.namespace;
+  const dryRun = flag(options, 'plan');
+  const {
+    target,
+    notes,
+    losses = [],
+  } = await latestTarget(wait, namespace, request, { ...(options as LossOptions), dryRun });
+  for (const note of notes) warn(context, note);
+  if (!dryRun) warnOfLosses(context, losses);
+  return { target, losses };
+}
+
+async function choose(context: Context, database: string | undefined, options: Options): Promise<Choice> {
+  if (wantsLatest(options)) return chooseLatest(context, database, options);
+  const backup =
+    database === undefined ? String(options['backup']) : (await findBackup(context, database, options)).name;
+  return { target: { backup, pointInTime: text(options, 'time'), oplogPosition: text(options, 'position') } };
+}
+
+/** The named backup, or the one that reaches the time or the position. */
 async function findBackup(context: Context, database: string, options: Options): Promise<Candidate> {
-  const latest = wantsLatest(options);
   const oplogPosition = text(options, 'position');
-  const point = latest ? undefined : pointOf({ pointInTime: text(options, 'time'), oplogPosition });
-  const listed = await onStorage(context, await listCandidates(context), text(options, 'storage'));
+  const point = pointOf({ pointInTime: text(options, 'time'), oplogPosition });
+  const candidates = await onStorage(context, await listCandidates(context), text(options, 'storage'));
   const source = await findDatabase(context, database);
-  const current = { namespace: context.namespace, name: database, uid: source?.metadata.uid };
-  const candidates = latest && options['backup'] === undefined ? withoutReplaced(listed, current) : listed;
   // The server looks for the files of a Missing backup again.
   const missing = candidates.find(
     ({ name, status }) =>
@@ -147,7 +157,6 @@ async function findBackup(context: Context, database: string, options: Options):
     backup: text(options, 'backup'),
     // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
     ...(flag(options, 'skipChecks') && options['backup'] !== undefined ? {} : point),
-    latest,
   };
   const chosen = select(candidates, wanted);
   if (chosen.ok)
@@ -159,7 +168,7 @@ async function findBackup(context: Context, database: string, options: Options):
   const storage = text(options, 'storage') ?? source?.spec.backup?.storage;
   const precedesAll =
     point &&
-    listed.every(
+    candidates.every(
       ({ status }) => status.source?.name !== database || point.time < Date.parse(status.restoreTo ?? ''),
     );
   const earlier =
@@ -195,11 +204,24 @@ export async function deleteBackups(
   await remove(context, ['backup', ...backups], options);
 }
 
+async function refuseWithoutBackup(context: Context, database: string, options: Options): Promise<void> {
+  const candidates = await onStorage(context, await listCandidates(context), text(options, 'storage'));
+  if (candidates.some(({ status }) => status.state === 'Succeeded' && status.source?.name === database))
+    return;
+  throw refused(
+    `${database} has no successful backup`,
+    `list the backups with: ${belay(context.namespace, 'backup', 'list', '-o', 'wide')}`,
+  );
+}
+
 export async function drill(context: Context, options: Options, database: string): Promise<void> {
   const { backup, storage, collection, filter, minCount, host: hosts, memory, timeLimit } = options;
   if (collection === undefined && (filter ?? minCount) !== undefined)
     throw usage('--filter and --min-count need --collection', 'add --collection DB.COLLECTION');
-  await findBackup(context, database, options);
+  // The drill chooses its own backup. This only refuses one that would find none.
+  await (backup === undefined
+    ? refuseWithoutBackup(context, database, options)
+    : findBackup(context, database, options));
   const { cron: _, ...defaults } = (await findDatabase(context, database))?.spec.backup?.drill ?? {};
   const query = collection === undefined ? undefined : { collection, filter, minCount };
   const given = Object.entries({ backup, storage, query, hosts, memory, timeLimit }).filter(
@@ -217,25 +239,29 @@ export async function createRestore(context: Context, options: Options, database
   if (backupNamespace !== undefined && options['backup'] === undefined)
     throw usage('--backup-namespace needs --backup', 'add --backup NAME');
   await runRestore(context, database, database, options, async () => {
-    const named = options['storage'] === undefined ? text(options, 'backup') : undefined;
-    const backup = named ?? (await chooseBackup(context, database, options)).name;
-    return {
-      backup,
+    // A named backup may be another database's.
+    const isNamed = options['storage'] === undefined && options['backup'] !== undefined;
+    const { target, losses } = await choose(context, isNamed ? undefined : database, options);
+    const users = usersOf(options);
+    const spec = {
+      ...target,
       backupNamespace,
       ...fallbackOf(options),
-      ...(await targetOf(context, backup, options)),
       namespaces,
       restoreAs,
       replace,
-      users: usersOf(options),
+      users,
       allowLessProtection,
     };
+    return { spec, losses };
   });
 }
 
 export async function undoRestore(context: Context, options: Options, undo: string): Promise<void> {
   const { spec } = await read(context, 'restores', undo);
-  await runRestore(context, spec.mongodbResourceRef.name, `undo ${undo}`, options, async () => ({ undo }));
+  await runRestore(context, spec.mongodbResourceRef.name, `undo ${undo}`, options, async () => ({
+    spec: { undo },
+  }));
 }
 
 async function runRestore(
@@ -243,7 +269,7 @@ async function runRestore(
   database: string,
   subject: string,
   options: Options,
-  specOf: () => Promise<Loose>,
+  prepare: () => Promise<{ readonly spec: Loose; readonly losses?: readonly Loss[] | undefined }>,
 ): Promise<void> {
   const running = flag(options, 'plan') ? undefined : await restoreOfSameCommand(context, subject, options);
   if (running !== undefined) {
@@ -255,8 +281,9 @@ async function runRestore(
   }
   const { keepFor, startWithin, skipChecks, pauseExpiry } = options;
   const previousData = text(options, 'previousData')?.replace(/^./, (first) => first.toUpperCase());
+  const { spec, losses = [] } = await prepare();
   const job = jobDocument(context, 'Restore', database, options, {
-    ...(await specOf()),
+    ...spec,
     previousData,
     keepFor,
     skipChecks,
@@ -267,8 +294,14 @@ async function runRestore(
     ...job,
     metadata: { ...mapAt(job, 'metadata'), labels: commandLabels(subject, options) },
   };
-  if (flag(options, 'plan')) return showPlans(context, [await planOf(context, document)]);
-  if (!flag(options, 'yes')) await confirmRestore(context, document);
+  const { acceptLoss, yes }: LossOptions = options;
+  if (flag(options, 'plan') || !yes) {
+    const plan = await planOf(context, document, acceptLoss);
+    if (flag(options, 'plan'))
+      return showPlans(context, [{ ...plan, losses: [...losses, ...(plan.losses ?? [])] }]);
+    refuseLosses(plan.losses ?? []);
+    await confirmRestore(context, plan);
+  }
   await runJob(context, document, options);
 }
 
@@ -289,8 +322,11 @@ async function declaredDatabase(context: Context, file: string, name: string): P
 
 export async function clone(context: Context, options: Options, source: string, name: string): Promise<void> {
   await refuseExistingClone(context, name);
-  const backup = await chooseBackup(context, source, options);
-  const target = await targetOf(context, backup.name, options);
+  const { target } = await choose(context, source, options);
+  const all = await listCandidates(context);
+  const backup =
+    all.find(({ name }) => name === target.backup) ??
+    candidateOf(await read(context, 'backups', target.backup));
   const file = text(options, 'filename');
   const deleted = await deletedSource(context, backup);
   const original = await findDatabase(context, source);
@@ -312,17 +348,18 @@ export async function clone(context: Context, options: Options, source: string, 
         }
       : await declaredDatabase(context, file, name);
   const dataSource = {
-    backup: backup.name,
     ...target,
     pauseExpiry: options['pauseExpiry'] ?? (wantsLatest(options) ? false : undefined),
     allowLessProtection: options['allowLessProtection'],
     ...fallbackOf(options),
   };
   const spec = { ...mapAt(document, 'spec'), dataSource };
-  const database = await create(context, { ...document, spec });
-  if (!context.quiet)
-    for (const warning of cloneWarnings(await listCandidates(context), backup, original, spec, options))
-      warn(context, warning);
+  const database = await create(
+    context,
+    { ...document, spec },
+    acceptLossQuery((options as LossOptions).acceptLoss),
+  );
+  if (!context.quiet) for (const warning of cloneWarnings(all, backup, spec, options)) warn(context, warning);
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));
   const restores = await listAll(context.client, 'restores', context.namespace);
@@ -425,7 +462,6 @@ export async function importBackups(context: Context, options: Options, storage:
 function cloneWarnings(
   all: readonly Candidate[],
   backup: Candidate,
-  database: ApiObject<'MongoDB'> | null,
   spec: Loose,
   options: Options,
 ): readonly string[] {
@@ -444,18 +480,6 @@ function cloneWarnings(
     warnings.push(
       `the clone stops at ${formatMoment(end)}, but ${source?.name} can be restored up to ${formatMoment(reachOf(best.value))}; for that, clone with --backup ${best.value.name} --time latest`,
     );
-  if (time === LATEST && database !== null && database.metadata.uid === source?.uid) {
-    const { restorable, latestPosition } = database.status?.backup ?? {};
-    const endReason = latestPosition === undefined ? restorable?.at(-1)?.endReason : undefined;
-    const cause = endReason ?? unsavedWritesText(database);
-    if (cause !== null)
-      warnings.push(
-        `the clone stops at ${formatMoment(end)}, and may differ from the current data of ${source.name}: ${cause}`,
-      );
-    const onlyCopy = database.status?.problems?.find(({ code }) => code === 'BackupMemberAhead');
-    if (onlyCopy)
-      warnings.push([onlyCopy.message, ...onlyCopy.remedies.map((step) => step.description)].join('; '));
-  }
   if (
     (options['members'] ?? options['filename']) === undefined &&
     ['mongodsPerShardCount', 'configServerCount'].some((field) => Number(spec[field]) < 3)

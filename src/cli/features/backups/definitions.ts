@@ -62,6 +62,7 @@ export function backupCommands(program: CliCommand): void {
     .option('--of-deleted <database>', 'delete all backups of the deleted databases with this name')
     .option('--keep-backups', 'delete only the objects and leave the files on the storage')
     .option('-y, --yes', 'skip the confirmation prompt')
+    .acceptsLosses('restorable-times')
     .run(action('deleteBackups'));
   backup
     .subcommand('import <storage>', 'create Backup objects for the backups on a storage')
@@ -162,6 +163,7 @@ export function restoreCommands(program: CliCommand): void {
     .addOption(time())
     .addOption(position())
     .addOption(allowLessProtection())
+    .acceptsLosses('writes', 'protection')
     .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', collect)
     .option(
       '--databases <names>',
@@ -206,6 +208,7 @@ export function restoreCommands(program: CliCommand): void {
     .addOption(pauseExpiry())
     .option('--no-pause-expiry', 'let TTL indexes delete documents, although the clone is of an earlier time')
     .addOption(allowLessProtection())
+    .acceptsLosses('writes', 'protection')
     .option(
       '--members <number>',
       'members of each replica set (default: 3, or fewer like a sharded source)',
@@ -240,6 +243,7 @@ export function restoreCommands(program: CliCommand): void {
     .option('--members <number>', 'members of each replica set (default: as recorded)', parseCount)
     .addOption(pauseExpiry())
     .option('--set-is-lost', 'recover although the original may be running, and give up its later writes')
+    .acceptsLosses('writes', 'protection')
     .option('--take-over', 'manage the members that still run, with their data, and restore nothing')
     .option('--print', 'change nothing, and print the MongoDB to edit it for -f')
     .examples(

@@ -4,6 +4,8 @@ import type { ApiObject } from '../../../api/objects.ts';
 import type { Recovery } from '../../../api/recovery.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, ignoring, permanent, usage } from '../../../base/error.ts';
+import { acceptedKinds } from '../../../base/losses.ts';
+import type { LossKind } from '../../../base/lossKinds.ts';
 import { formatList, MINUTE, type Millis } from '../../../base/units.ts';
 import type { SourceDocument } from '../../../model/index.ts';
 import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
@@ -14,6 +16,7 @@ import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, inform, printResult, warn } from '../../core/context.ts';
 import { readDocuments, refuse } from '../../core/display/reports.ts';
 import { inApplyOrder } from '../../core/input/batchReferences.ts';
+import { acceptLossQuery } from '../../core/input/losses.ts';
 import { show } from '../../core/jobs.ts';
 import type { WaitOptions } from '../../core/options.ts';
 import { asText, inLine } from '../../core/output.ts';
@@ -32,6 +35,7 @@ interface RecoverOptions extends WaitOptions {
   readonly trial?: boolean;
   readonly pauseExpiry?: boolean;
   readonly setIsLost?: boolean;
+  readonly acceptLoss?: readonly LossKind[];
   readonly takeOver?: boolean;
   readonly print?: boolean;
 }
@@ -117,12 +121,13 @@ export async function recover(context: Context, options: RecoverOptions, name: s
         pending,
         dryRun,
       },
+      query: { acceptLoss: acceptLossQuery(options.acceptLoss) },
       signal: AbortSignal.timeout(SEARCH_TIMEOUT),
     });
   const storage = await withLatestData(context, storages, (each) => request(each, true));
   if (trial && !print && !(await getObject(client, 'backupstorages', namespace, storage)).spec.readOnly)
     warn(context, `BackupStorage ${storage} lacks spec.readOnly, so its checks write test files`);
-  if (!(trial || print || takeOver || setIsLost))
+  if (!(trial || print || takeOver || acceptedKinds(options).includes('writes')))
     inform(context, 'checking that the original has stopped, which can take two minutes');
   const recovery = await request(storage);
   if (declared)

@@ -1,17 +1,12 @@
 /** Finds the backups and the point that a restore can use. */
 
 import type { ApiObject } from '../../../api/objects.ts';
-import { UPLOAD_IDLE_LIMIT, waitForUpload } from '../../../api/uploadWait.ts';
-import { BelayError, ignoring } from '../../../base/error.ts';
+import { ignoring } from '../../../base/error.ts';
 import { type Result, valueOr } from '../../../base/result.ts';
-import { formatDuration, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { readProblemOf } from '../../../model/kinds/storageTypes.ts';
 import { withCommonUids } from '../../../mongodb/plan/protection/backup/catalog/latest.ts';
-import {
-  type Candidate,
-  pendingUploadOf,
-  reachOf,
-} from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { type Candidate, reachOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, inform, warn } from '../../core/context.ts';
 import { timestampOf } from '../../core/time.ts';
@@ -82,45 +77,6 @@ export async function workingCopy(
       `the snapshot goes to ${copy}; BackupStorage ${main} is passed over, because ${problemOf(main)}`,
     );
   return copy;
-}
-
-/** The server's limit for listing a database's directory. */
-const LISTING_LIMIT: Millis = 5 * MINUTE;
-
-/** Waits until a backup of a deleted database has the end of its archive, so that a restore of the latest data misses no write. */
-export async function withLastWrites(
-  { client, io, quiet, terminal }: Context,
-  namespace: string,
-  name: string,
-): Promise<ApiObject<'Backup'>> {
-  for (let waited = 0; ; waited += SECOND) {
-    const backup = await getObject(client, 'backups', namespace, name);
-    const { lastWritesPending, state, source, storage, latest } = backup.status ?? {};
-    if (!lastWritesPending || state === 'Missing') return backup;
-    const cause = `the last writes to ${source?.name} are known after its deletion has finished and BackupStorage ${storage} has been checked`;
-    const fix = `to restore without them, pass ${latest ? `--position ${latest.position}` : `--backup ${name}`} and no --time`;
-    if (waited >= LISTING_LIMIT) throw new BelayError('Refused', cause, { retry: 'later', fix });
-    if (waited === 0 && !quiet) terminal.err(`waiting: ${cause}; ${fix}`);
-    await io.sleep(SECOND, new AbortController().signal);
-  }
-}
-
-/** The backup after its running source has uploaded the latest writes. */
-export async function withUploadedWrites(
-  context: Context,
-  { metadata: { namespace: ns, name } }: ApiObject<'Backup'>,
-): Promise<ApiObject<'Backup'>> {
-  const { backup, done } = await waitForUpload(context.client.call, { ns, name }, (pending) => {
-    const { cause, fix } = pendingUploadOf(candidateOf(pending));
-    inform(context, `waiting: ${cause}; ${fix}`);
-  });
-  if (done) return backup;
-  const { cause, fix } = pendingUploadOf(candidateOf(backup));
-  throw new BelayError(
-    'Refused',
-    `${cause}, and the upload has made no progress for ${formatDuration(UPLOAD_IDLE_LIMIT)}`,
-    { retry: 'later', fix },
-  );
 }
 
 /** Advice for a refused time after the newest backup. Choosing an earlier time instead would lose writes needlessly. */

@@ -310,7 +310,7 @@ async function deleteAll(context: Context): Promise<void> {
     const { namespace, name } = database.metadata;
     await context.client.call('DELETE namespaces/{ns}/mongodb/{name}', {
       params: { ns: namespace, name },
-      query: database.spec.backup?.recoveryWindow ? { keepBackups: true } : {},
+      query: database.spec.backup?.recoveryWindow ? { acceptLoss: 'writes' } : {},
     });
     const wait = {
       timeoutMillis: DELETION_TIMEOUT,

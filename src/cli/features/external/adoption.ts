@@ -4,24 +4,23 @@ import { belay } from '../../../base/commandLine.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { getObject } from '../../core/connection/client.ts';
 import { type Context, inform, structured } from '../../core/context.ts';
-import { confirm } from '../../core/input/confirm.ts';
+import { confirmPurpose } from '../../core/input/losses.ts';
 import { inLine, table } from '../../core/output.ts';
 import { type OperationOptions, planOperation, requestOperation } from '../operations/commands.ts';
 import { remove } from '../resources/delete.ts';
 
-type Options = OperationOptions & { readonly yes?: boolean };
+type Options = OperationOptions;
 type Adoption = NonNullable<MongoDBStatus['adoption']>;
 
 export async function finish(context: Context, name: string, options: Options): Promise<void> {
   const object = await getObject(context.client, 'mongodb', context.namespace, name);
-  const { adoption, connectionString } = object.status ?? {};
+  const { adoption } = object.status ?? {};
   if (adoption?.stage === 'AwaitingFinish') {
     // A refusal comes before the question.
     const plan = options.plan ? null : await planOperation(context, name, { type: 'FinishAdoption' });
     const warnings = plan?.warnings.map(({ message }) => inLine(`warning: ${message}`)) ?? [];
     inform(context, [clientsText(adoption), ...warnings].join('\n'));
-    const consequence = `cannot be undone, and applications then need ${connectionString} to restart`;
-    if (!options.yes && !options.plan) await confirm(context, consequence, 'add --yes to confirm');
+    await confirmPurpose(context, plan?.losses, options);
   }
   await requestOperation(context, name, { type: 'FinishAdoption' }, options);
 }
@@ -45,7 +44,8 @@ export async function abort(context: Context, name: string, options: Options): P
   if (options.wait) {
     // Structured output stays one document.
     const out = structured(context) === null ? context.terminal.out : context.terminal.err;
-    const deletion = { ...options, yes: true, keepBackups: true };
+    // The replica set keeps every write.
+    const deletion = { ...options, yes: true, acceptLoss: ['writes'] } as const;
     await remove({ ...context, terminal: { ...context.terminal, out } }, ['mongodb', name], deletion);
   } else
     inform(

@@ -4,7 +4,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { DAY, type Millis, SECOND } from '../../../base/units.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, databaseName, inform } from '../../core/context.ts';
-import { confirm } from '../../core/input/confirm.ts';
+import { confirmPurpose, type LossOptions } from '../../core/input/losses.ts';
 import { inLine, table } from '../../core/output.ts';
 import { cacheCaFile, withCa } from '../connections/connect.ts';
 import {
@@ -26,9 +26,17 @@ interface CutoverOptions extends Omit<OperationOptions, 'timeout'> {
 /** The operation ends at its own timeout, so the command need not give up first. */
 const WAIT_LIMIT: Millis = 2 * DAY;
 
-/** Shows the plan. If the control plane refuses the operation, that comes before any question. */
-const review = async (context: Context, name: string, spec: OperationSpec): Promise<void> =>
-  inform(context, `${planText(await planOperation(context, name, spec))}\n`);
+/** Shows the plan, and asks about its losses. If the control plane refuses the operation, that comes before any question. */
+async function review(
+  context: Context,
+  name: string,
+  spec: OperationSpec,
+  options: LossOptions,
+): Promise<void> {
+  const plan = await planOperation(context, name, spec);
+  inform(context, `${planText(plan)}\n`);
+  await confirmPurpose(context, plan.losses, options);
+}
 
 export async function cutover(context: Context, word: string, options: CutoverOptions): Promise<void> {
   const name = databaseName(word);
@@ -39,13 +47,7 @@ export async function cutover(context: Context, word: string, options: CutoverOp
     ...(force && { force }),
     ...(waitForClients !== undefined && { waitForClients }),
   };
-  if (!options.plan) await review(context, name, spec);
-  if (force && !options.yes && !options.plan)
-    await confirm(
-      context,
-      'loses the writes on the source that have not been copied',
-      'add --yes to confirm',
-    );
+  if (!options.plan) await review(context, name, spec, options);
   await requestOperation(context, name, spec, { ...options, timeout: WAIT_LIMIT });
   if (options.wait && !options.plan) inform(context, await nextSteps(context, name));
 }
@@ -78,19 +80,9 @@ async function nextSteps({ client, namespace, io }: Context, name: string): Prom
   ].join('\n');
 }
 
-export async function restart(
-  context: Context,
-  word: string,
-  options: OperationOptions & { readonly yes?: boolean },
-): Promise<void> {
+export async function restart(context: Context, word: string, options: OperationOptions): Promise<void> {
   const name = databaseName(word);
   const spec = { type: 'RestartMigration' };
-  if (!options.plan) await review(context, name, spec);
-  if (!options.yes && !options.plan)
-    await confirm(
-      context,
-      'deletes the data that has been copied, even if the source has lost it',
-      'add --yes to confirm',
-    );
+  if (!options.plan) await review(context, name, spec, options);
   await requestOperation(context, name, spec, options);
 }

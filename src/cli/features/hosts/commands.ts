@@ -1,7 +1,7 @@
 import { loopbackWarning } from '../../../base/address.ts';
 import { getObject } from '../../core/connection/client.ts';
 import { type Context, printData, printResult, structured } from '../../core/context.ts';
-import { confirm } from '../../core/input/confirm.ts';
+import { confirmPurpose } from '../../core/input/losses.ts';
 import { inLine } from '../../core/output.ts';
 
 /** `belay host token`: prints the command that joins a host, with a single-use token. */
@@ -34,16 +34,13 @@ export async function declareLost(
 ): Promise<void> {
   const { client } = context;
   const members = (await getObject(client, 'hosts', 'default', name)).status?.members?.join(', ') ?? '';
-  if (!undo && !yes && members !== '')
-    await confirm(
-      context,
-      `gives up the data of ${members} on host ${name}`,
-      'make sure that the host is down, then add --yes',
-    );
-  const host = await client.call('PATCH namespaces/{ns}/hosts/{name}', {
-    params: { ns: 'default', name },
-    body: { spec: { lost: undo ? null : true } },
+  const request = { params: { ns: 'default', name }, body: { spec: { lost: undo ? null : true } } };
+  const { losses } = await client.call('PATCH namespaces/{ns}/hosts/{name}', {
+    ...request,
+    query: { dryRun: 'plan' },
   });
+  await confirmPurpose(context, losses, { yes }, 'make sure that the host is down, then add --yes');
+  const host = await client.call('PATCH namespaces/{ns}/hosts/{name}', request);
   const next = members === '' ? '' : `; to be replaced: ${members}`;
   const text = `host ${name} ${undo ? 'is no longer lost' : `is lost${next}`}`;
   await printResult(context, host, inLine(text));

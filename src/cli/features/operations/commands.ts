@@ -11,6 +11,7 @@ import { type Context, inform, warn } from '../../core/context.ts';
 import { follow, named } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
+import { confirmPurpose, type LossOptions } from '../../core/input/losses.ts';
 import { resultOf, show, showResult } from '../../core/jobs.ts';
 import type { WaitOptions } from '../../core/options.ts';
 import { showPlans } from '../preview/commands.ts';
@@ -19,7 +20,7 @@ import { type GetOptions, get } from '../resources/get.ts';
 /** An operation's spec without its database. */
 export type OperationSpec = Readonly<Record<string, unknown>> & { readonly type: string };
 
-export interface OperationOptions extends WaitOptions {
+export interface OperationOptions extends WaitOptions, LossOptions {
   /** Only show the steps. */
   readonly plan?: boolean;
 }
@@ -52,8 +53,11 @@ export async function requestOperation(
   options: OperationOptions,
 ): Promise<void> {
   if (options.plan) return showPlans(context, [await planOperation(context, name, spec)]);
-  if (spec.type === 'RaiseFCV' && !context.quiet)
-    for (const { message } of (await planOperation(context, name, spec)).warnings) warn(context, message);
+  if (spec.type === 'RaiseFCV') {
+    const { warnings, losses } = await planOperation(context, name, spec);
+    for (const { message } of warnings) warn(context, message);
+    await confirmPurpose(context, losses, options);
+  }
   if (mayKillPrimary(spec)) await warnOfLostWrites(context, name, spec);
   const requested = await context.client.call(CREATE, requestFor(context, name, spec));
   if (!options.wait) {

@@ -95,7 +95,9 @@ function databaseCommands(program: CliCommand): void {
     .examples('belay compact orders --plan', 'belay compact orders --collection shop.events');
   operation(program, 'RaiseFCV', 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
     version: text(o, 'to'),
-  })).option('--to <version>', 'target version as X.Y (default: the running release series)');
+  }))
+    .option('--to <version>', 'target version as X.Y (default: the running release series)')
+    .option('-y, --yes', 'skip the confirmation prompt');
   operation(
     program,
     'ResumeExpiry',

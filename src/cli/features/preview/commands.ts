@@ -15,6 +15,7 @@ import { EXIT, Exit } from '../../core/exit.ts';
 import { dryRunBody, unresolved } from '../../core/input/batchReferences.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { readSources } from '../../core/input/documents.ts';
+import { acceptLossQuery, type LossOptions } from '../../core/input/losses.ts';
 import { asText } from '../../core/output.ts';
 import { lossText, planText } from './display.ts';
 
@@ -91,12 +92,18 @@ async function print(context: Context, plans: readonly PlanAnswer[]): Promise<vo
   context.terminal.out(text);
 }
 
-export const planOf = ({ client, namespace }: Context, body: unknown): Promise<PlanAnswer> =>
-  client.call('POST apply', { body, query: { namespace, dryRun: 'plan' } });
+export const planOf = (
+  { client, namespace }: Context,
+  body: unknown,
+  acceptLoss?: LossOptions['acceptLoss'],
+): Promise<PlanAnswer> =>
+  client.call('POST apply', {
+    body,
+    query: { namespace, dryRun: 'plan', acceptLoss: acceptLossQuery(acceptLoss) },
+  });
 
 /** Does not ask about a Restore that exists, because it never runs again. */
-export async function confirmRestore(context: Context, document: unknown): Promise<void> {
-  const plan = await planOf(context, document);
+export async function confirmRestore(context: Context, plan: PlanAnswer): Promise<void> {
   if (plan.destroys === undefined) return;
   if (context.io.ask !== null) inform(context, planText(plan));
   await confirm(context, `restore ${lossText(plan)}`, 'add --yes to confirm');

@@ -1,6 +1,7 @@
 /** Formats a plan as text. */
 
 import type { PlanAnswer, StepEffect } from '../../../api/preview.ts';
+import { acceptanceOf, refusedAmong } from '../../../base/losses.ts';
 import { formatBytes, formatCount, formatDuration } from '../../../base/units.ts';
 import { stepName } from '../../../mongodb/plan/core/stepNames.ts';
 import { inLine, table } from '../../core/output.ts';
@@ -19,11 +20,7 @@ export function planText(answer: PlanAnswer, quiet = false): string {
   const widest = Math.max(0, ...answer.changes.map((c) => c.path.length));
   for (const { path, from, to } of answer.changes)
     lines.push(`  ${path.padEnd(widest)}   ${valueText(from)} → ${valueText(to)}`);
-  // The ending names the deleted backups.
-  const warnings = answer.warnings.filter(
-    ({ message }) => !(answer.deletes && message.includes(answer.deletes)),
-  );
-  if (!quiet) for (const { path, message } of warnings) lines.push(`  warning  ${path}  ${message}`);
+  if (!quiet) for (const { path, message } of answer.warnings) lines.push(`  warning  ${path}  ${message}`);
   const steps = answer.steps.map((s) => ({ ...s, verb: stepName(s.verb), at: s.targets.join(', ') }));
   const verb = Math.max(0, ...steps.map((s) => s.verb.length));
   const targets = Math.min(TARGETS_WIDTH, Math.max(0, ...steps.map((s) => s.at.length)));
@@ -52,10 +49,22 @@ function compactionLines({ collections, message }: NonNullable<PlanAnswer['compa
   return [...table(['COLLECTION', 'ON DISK', 'UNUSED'], rows).split('\n'), '', message];
 }
 
+function lossLines({ losses = [], destroys }: PlanAnswer): string[] {
+  // The summary of a restore describes the data that it replaces.
+  const lines = losses
+    .filter(({ description }) => description !== destroys)
+    .map(({ kind, description }) => `loses    ${kind}: ${description}`);
+  const refused = refusedAmong(losses);
+  return [
+    ...(lines.length > 0 ? ['', ...lines] : []),
+    ...(refused.length > 0 ? [`         ${acceptanceOf(refused)}`] : []),
+  ];
+}
+
 function ending(answer: PlanAnswer): readonly string[] {
   const { steps, refusals, changes, waits = [] } = answer;
   const effect = answer.destroys === undefined ? effectOf(steps) : lossText(answer);
-  const lines = answer.deletes === undefined ? [] : ['', `This permanently deletes ${answer.deletes}.`];
+  const lines = lossLines(answer);
   for (const refusal of refusals)
     lines.push('', `refused  ${refusal.by}: ${refusal.detail}`, `         ${refusal.fix}`);
   if (steps.length === 0 && lines.length === 0 && waits.length === 0)

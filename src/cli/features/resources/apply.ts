@@ -2,6 +2,8 @@ import type { Reply } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
 import { tokenCommand } from '../../../base/commandLine.ts';
 import { permanent } from '../../../base/error.ts';
+import { documentRefusal, lossProblem } from '../../../base/losses.ts';
+import type { Loss, LossKind } from '../../../base/lossKinds.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import type { SourceDocument } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
@@ -22,22 +24,20 @@ import {
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { dryRunBody, inApplyOrder, unresolved } from '../../core/input/batchReferences.ts';
-import { confirm } from '../../core/input/confirm.ts';
 import { readSources } from '../../core/input/documents.ts';
+import { acceptLossQuery, askAboutRefused, canAsk, type LossOptions } from '../../core/input/losses.ts';
 import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../../core/jobs.ts';
 import { files } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
-import { confirmRestore } from '../preview/commands.ts';
+import { confirmRestore, planOf } from '../preview/commands.ts';
 import { goalTest } from './wait.ts';
 
 /** The server's response for one document. */
 type ApplyResponse = Reply<'POST apply'>;
 
-interface ApplyOptions {
+interface ApplyOptions extends LossOptions {
   readonly filename: readonly string[];
   readonly dryRun?: boolean;
-  /** Do not ask before a restore, or before backups are deleted. */
-  readonly yes?: boolean;
   /** Wait for each object to be Ready, finished or granted. */
   readonly wait?: boolean;
   readonly timeout?: Millis;
@@ -52,20 +52,19 @@ const WAIT_DEFAULT: Millis = 5 * MINUTE;
 export async function apply(context: Context, options: ApplyOptions): Promise<readonly ApiObject[]> {
   const { documents: given, problems } = await readSources(files(options), context.io.stdin);
   const documents = inApplyOrder(given, context.namespace);
-  const { dryRuns, reports: refused } = await validateDocuments(context, documents);
+  const { dryRuns, reports: refused } = await validateDocuments(context, documents, options.acceptLoss);
   if (dryRuns.some((result) => 'report' in result) && !options.dryRun) await refuseViewer(context);
   const reports = [...syntaxReports(problems), ...refused];
   if (reports.length > 0) return refuse(context, reports);
-  if (!options.dryRun && !options.yes) await confirmLosses(context, documents, dryRuns);
+  const accepted = options.dryRun ? [] : await confirmLosses(context, documents, dryRuns, options);
   const responses: ApplyResponse[] = [];
   for (const [index, document] of documents.entries()) {
     // A loss that has arisen since the question is refused.
-    const deleteBackups = options.yes || deletedBy(dryRuns[index]) !== undefined;
     const result = await applyDocument(
       context,
       document,
       documents,
-      options.dryRun ? { dryRun: dryRuns[index] } : { deleteBackups },
+      options.dryRun ? { dryRun: dryRuns[index] } : { acceptLoss: accepted[index] },
     );
     if ('report' in result) return refuse(context, [result.report]);
     responses.push(result.answer);
@@ -80,9 +79,15 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
 export async function validateDocuments(
   context: Context,
   documents: readonly SourceDocument[],
+  acceptLoss?: LossOptions['acceptLoss'],
 ): Promise<{ readonly dryRuns: readonly Attempt[]; readonly reports: readonly Report[] }> {
   const dryRuns = await inChunks(documents, (document) =>
-    attempt(context, document, { dryRun: 'validate' }, dryRunBody(document, documents, context.namespace)),
+    attempt(
+      context,
+      document,
+      { dryRun: 'validate', acceptLoss: acceptLossQuery(acceptLoss) },
+      dryRunBody(document, documents, context.namespace),
+    ),
   );
   const refused = dryRuns.flatMap((result) => ('report' in result ? [result.report] : []));
   return { dryRuns, reports: [...refused, ...nameReports(documents, context.namespace, refused)] };
@@ -93,11 +98,12 @@ export async function applyDocument(
   context: Context,
   document: SourceDocument,
   documents: readonly SourceDocument[],
-  { dryRun, deleteBackups }: { readonly dryRun?: Attempt | undefined; readonly deleteBackups?: boolean } = {},
+  { dryRun, acceptLoss }: LossOptions & { readonly dryRun?: Attempt | undefined } = {},
 ): Promise<Attempt> {
-  const result = dryRun ?? (await attempt(context, document, { deleteBackups: deleteBackups || undefined }));
+  const result = dryRun ?? (await attempt(context, document, { acceptLoss: acceptLossQuery(acceptLoss) }));
   if ('report' in result) return result;
-  const warnings = unresolved(result.answer.warnings, documents, context.namespace);
+  const losses = (result.answer.losses ?? []).filter(({ path }) => path !== undefined).map(lossProblem);
+  const warnings = [...unresolved(result.answer.warnings, documents, context.namespace), ...losses];
   await printOutcome(context, document, { ...result.answer, warnings }, dryRun ? ' (dry run)' : '');
   return result;
 }
@@ -119,13 +125,13 @@ const objectOrList = (objects: readonly ApiObject[]): unknown =>
 
 type Attempt = { readonly answer: ApplyResponse } | { readonly report: Report };
 
-const deletedBy = (result: Attempt | undefined): string | undefined =>
-  result !== undefined && 'answer' in result ? result.answer.deletes : undefined;
+const lossesIn = (result: Attempt | undefined): readonly Loss[] =>
+  (result && 'answer' in result && result.answer.losses) || [];
 
 async function attempt(
   context: Context,
   document: SourceDocument,
-  query: { readonly dryRun?: 'validate'; readonly deleteBackups?: true | undefined },
+  query: { readonly dryRun?: 'validate'; readonly acceptLoss: string | undefined },
   body: unknown = document.value,
 ): Promise<Attempt> {
   try {
@@ -164,16 +170,34 @@ async function printOutcome(
     terminal.err(noteText(document, 'warning', warning));
 }
 
+/** Reports the documents whose dry run has found a loss that is not accepted. */
+export const lossReports = (
+  context: Context,
+  documents: readonly SourceDocument[],
+  dryRuns: readonly Attempt[],
+  hasFlags = true,
+): readonly Report[] =>
+  documents.flatMap((document, index) => {
+    const error = documentRefusal(lossesIn(dryRuns[index]), hasFlags);
+    return error ? reportOn(document, context.namespace, error) : [];
+  });
+
+/** Returns the kinds of loss that each document may accept. */
 async function confirmLosses(
   context: Context,
   documents: readonly SourceDocument[],
   dryRuns: readonly Attempt[],
-): Promise<void> {
-  for (const { value } of documents)
-    if (textAt(value, 'kind') === 'Restore') await confirmRestore(context, value);
-  for (const { name, deletes } of dryRuns.flatMap((result) => ('answer' in result ? result.answer : [])))
-    if (deletes !== undefined)
-      await confirm(context, `change of ${name?.name} permanently deletes ${deletes}`, 'add --yes');
+  options: LossOptions,
+): Promise<readonly (readonly LossKind[])[]> {
+  const reports = canAsk(context, options) ? [] : lossReports(context, documents, dryRuns);
+  if (reports.length > 0) return refuse(context, reports);
+  const accepted: (readonly LossKind[])[] = [];
+  for (const [index, { value }] of documents.entries()) {
+    accepted.push(await askAboutRefused(context, lossesIn(dryRuns[index]), options));
+    if (textAt(value, 'kind') === 'Restore' && !options.yes)
+      await confirmRestore(context, await planOf(context, value, accepted[index]));
+  }
+  return accepted;
 }
 
 /** No retry resolves these. */

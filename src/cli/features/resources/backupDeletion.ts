@@ -2,61 +2,40 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
+import { judgeLosses } from '../../../base/losses.ts';
+import type { Loss } from '../../../base/lossKinds.ts';
 import { formatCount, formatMoment } from '../../../base/units.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
-import { listed, lostTimeText, timesLostWith } from '../../../mongodb/plan/preview/lostTime.ts';
+import { lossesOf } from '../../../mongodb/plan/losses/losses.ts';
 import { reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
-import { hasKind, listAll } from '../../core/connection/client.ts';
+import { listAll } from '../../core/connection/client.ts';
 import { type Context, inform } from '../../core/context.ts';
-import { confirm } from '../../core/input/confirm.ts';
+import type { LossOptions } from '../../core/input/losses.ts';
 import { table } from '../../core/output.ts';
 import { rowsOf } from './rows.ts';
 
 const MAX_LISTED = 20;
 
-/** Warns of the times that a deletion makes unrestorable. With `keepsFiles`, the Backups are only forgotten. */
-export async function warnOfLostTime(
+/**
+ * What the deletion of these Backups loses. The control plane lists the same for one Backup at a time, and so cannot show a time that
+ * two of them restore.
+ */
+export async function lossesOfBackups(
   context: Context,
-  objects: readonly ApiObject[],
-  keepsFiles = false,
-): Promise<void> {
-  const backups = objects.filter((object) => hasKind(object, 'Backup'));
-  for (const [namespace, own] of Map.groupBy(
-    context.quiet ? [] : backups,
-    ({ metadata }) => metadata.namespace,
-  )) {
+  backups: readonly ApiObject<'Backup'>[],
+  { keepBackups = false, acceptLoss }: LossOptions & { readonly keepBackups?: boolean },
+): Promise<readonly Loss[]> {
+  const losses: Loss[] = [];
+  for (const [namespace, own] of Map.groupBy(backups, ({ metadata }) => metadata.namespace)) {
     const all = await listAll(context.client, 'backups', namespace);
-    // The deletion of an imported Backup only undoes the import.
-    const named = all.filter(
-      ({ metadata }) => metadata.finalizers?.length && own.some((each) => each.metadata.uid === metadata.uid),
-    );
-    for (const deleted of Map.groupBy(named, ({ spec }) => spec.mongodbResourceRef.name).values()) {
-      const [lost] = lostTimeText(timesLostWith(deleted, all, keepsFiles));
-      const names = listed(deleted.map(({ metadata }) => metadata.name));
-      const unless = keepsFiles ? ', unless you import it again' : '';
-      if (lost) context.terminal.err(`warning: deleting ${names} loses ${lost}${unless}`);
-    }
+    const databases = await listAll(context.client, 'mongodb', namespace);
+    const deleted = all.filter(({ metadata }) => own.some((each) => each.metadata.uid === metadata.uid));
+    losses.push(...lossesOf({ type: 'DeleteBackups', deleted, all, databases, keepsFiles: keepBackups }));
   }
-}
-
-export async function confirmBackupDeletion(
-  context: Context,
-  objects: readonly ApiObject[],
-  yes: boolean,
-): Promise<void> {
-  const owned: string[] = [];
-  const backups = objects.filter((object) => hasKind(object, 'Backup'));
-  for (const { metadata, spec } of backups) {
-    if (metadata.finalizers?.length)
-      owned.push(`${metadata.namespace}/${metadata.name} of database ${spec.mongodbResourceRef.name}`);
-    else inform(context, `backup ${metadata.name} was imported, so its files stay on the storage`);
-  }
-  if (owned.length > 0 && !yes)
-    await confirm(
-      context,
-      `permanently deletes the files of backup ${owned.join(', ')}`,
-      'add --yes, or --keep-backups to keep the files',
-    );
+  for (const { metadata } of keepBackups ? [] : backups)
+    if (!metadata.finalizers?.length)
+      inform(context, `backup ${metadata.name} was imported, so its files stay on the storage`);
+  return judgeLosses(losses, { acceptLoss });
 }
 
 export async function backupsOf(

@@ -2,7 +2,7 @@
 
 import { Option } from 'commander';
 import type { CliCommand } from '../../core/command.ts';
-import { fileOption, flag, parseCount, parseTimeout, text, timeOption } from '../../core/options.ts';
+import { fileOption, parseCount, parseTimeout, text, timeOption } from '../../core/options.ts';
 
 export function readCommands(program: CliCommand): void {
   program
@@ -56,7 +56,8 @@ export function changeCommands(program: CliCommand): void {
   program
     .subcommand('apply', 'create or update objects from files')
     .addOption(fileOption())
-    .option('-y, --yes', 'skip the confirmation prompt for a Restore, or for a change that deletes backups')
+    .option('-y, --yes', 'skip the confirmation prompt for a Restore')
+    .acceptsLosses('writes', 'restorable-times', 'backups', 'protection')
     .option('--dry-run', 'validate on the server without saving')
     .option(
       '--wait',
@@ -67,24 +68,27 @@ export function changeCommands(program: CliCommand): void {
     .run(async (c, o) => (await import('./apply.ts')).apply(c, o));
   program
     .subcommand('edit <kind> [name]', 'change an object in your editor')
-    .option('-y, --yes', 'skip the confirmation prompt for a disruptive change, or one that deletes backups')
+    .option('-y, --yes', 'skip the confirmation prompt for a disruptive change')
+    .acceptsLosses('restorable-times', 'backups', 'protection')
     .examples('belay edit mongodb orders')
-    .run(async (c, o, ...words) => (await import('./edit.ts')).edit(c, words, flag(o, 'yes')));
+    .run(async (c, o, ...words) => (await import('./edit.ts')).edit(c, words, o));
   program
     .subcommand('patch <kind> [name]', 'change some fields of an object')
     .requiredOption('-p, --patch <json>', 'JSON merge patch; null removes a field')
-    .option('-y, --yes', 'skip the confirmation prompt for a change that deletes backups')
+    .option('-y, --yes', 'refuse a loss instead of asking about it')
+    .acceptsLosses('restorable-times', 'backups', 'protection')
     .examples(`belay patch mongodb orders -p '{"spec":{"members":5}}'`)
-    .run(async (c, o, ...words) =>
-      (await import('./edit.ts')).patch(c, words, text(o, 'patch') ?? '', flag(o, 'yes')),
-    );
+    .run(async (c, o, ...words) => (await import('./edit.ts')).patch(c, words, text(o, 'patch') ?? '', o));
 }
 
 export function deleteCommand(program: CliCommand): void {
   program
     .subcommand('delete [kind] [names...]', "delete objects, including a database's data")
     .addOption(fileOption())
-    .option('--keep-backups', 'leave the backups on their storage, even if they lack the last writes')
+    .option(
+      '--keep-backups',
+      'leave the files of a Backup on its storage; those of a database stay by default',
+    )
     .addOption(
       new Option('--delete-backups', "also delete a database's backups, which stay by default").conflicts([
         'keepBackups',
@@ -93,6 +97,7 @@ export function deleteCommand(program: CliCommand): void {
     )
     .option('--keep-volumes', 'remove the processes but keep data and credentials')
     .option('-y, --yes', 'skip the confirmation prompt')
+    .acceptsLosses('writes', 'restorable-times', 'undo')
     .waits('the deletion to finish', '5m')
     .examples('belay delete mongodb orders --keep-volumes', 'belay delete -f orders.yaml --yes')
     .run(async (c, o, ...words) => (await import('./delete.ts')).remove(c, words, o));

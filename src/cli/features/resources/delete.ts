@@ -2,37 +2,36 @@ import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { ignoring, usage } from '../../../base/error.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
-import {
-  BACKUPS_ONLY_DELETION,
-  refuseProtected,
-  refuseUnsavedWrites,
-} from '../../../model/kinds/deletion.ts';
+import { BACKUPS_ONLY_DELETION } from '../../../model/kinds/deletion.ts';
 import { credentialsSecretOf } from '../../../model/kinds/storageTypes.ts';
-import { isWatched } from '../../../model/kinds/watch.ts';
-import { textAt } from '../../../model/schema/paths.ts';
+import { textAt, valueAt } from '../../../model/schema/paths.ts';
+import { listed } from '../../../mongodb/plan/preview/lostTime.ts';
 import { getObject, hasKind, locate } from '../../core/connection/client.ts';
 import { type ApiKind, type Context, inform, kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { statusOf } from '../../core/display/status.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
-import { confirm } from '../../core/input/confirm.ts';
+import {
+  acceptLossQuery,
+  askAboutRefused,
+  confirmPurpose,
+  type LossOptions,
+  warnOfLosses,
+} from '../../core/input/losses.ts';
 import type { WaitOptions } from '../../core/options.ts';
 import {
   backupsOf,
-  confirmBackupDeletion,
   isBackupOf,
   listAffectedBackups,
+  lossesOfBackups,
   recoverableAmong,
   reportKeptBackups,
-  warnOfLostTime,
 } from './backupDeletion.ts';
 
-interface DeleteOptions extends WaitOptions {
+interface DeleteOptions extends WaitOptions, LossOptions {
   readonly keepVolumes?: boolean;
   readonly keepBackups?: boolean;
   readonly deleteBackups?: boolean;
-  readonly yes?: boolean;
   /** Delete what these files declare. */
   readonly filename?: readonly string[];
 }
@@ -57,7 +56,6 @@ export async function remove(
   for (const { kind, namespace, name } of targets)
     objects.push(await getObject(context.client, kind.plural, kind.namespaced ? namespace : null, name));
   const databases = objects.filter((object) => hasKind(object, 'MongoDB'));
-  for (const { metadata, spec } of databases) refuseProtected(metadata.name, spec);
   if (options.deleteBackups && databases.length === 0)
     throw usage('--delete-backups applies only to databases');
   const backups = await backupsOf(context, databases);
@@ -66,19 +64,28 @@ export async function remove(
   const stays = (object: ApiObject): boolean =>
     hasKind(object, 'Backup') && recoverable.some((database) => isBackupOf(object, database));
   const goes = (object: ApiObject): boolean => !stays(object);
-  if (!options.keepBackups) recoverable.forEach(refuseUnsavedWrites);
-  await confirmAll(context, objects.filter(goes), options.deleteBackups ? backups : [], options);
-  const yes = options.yes || (await confirmLostUndo(context, objects));
+  const acceptLoss = await confirmAll(
+    context,
+    objects.filter(goes),
+    options.deleteBackups ? backups : [],
+    options,
+  );
   const kept = [
     ...objects.filter(stays),
     ...keptObjects(objects, { ...options, keepBackups: options.keepBackups || recoverable.length > 0 }),
   ];
   for (const { kind, metadata } of kept) context.terminal.err(`keeping ${kind} ${metadata.name}`);
   const unneeded = targets.filter((_, index) => !kept.some((object) => object === objects[index]));
+  // A snapshot cannot go before the continuations that need it.
+  const isContinuation = (target: Target): boolean =>
+    valueAt(objects[targets.indexOf(target)], ['status', 'continues']) !== undefined;
   for (const batch of batchesOf(unneeded)) {
     const requested: { readonly target: Target; readonly remaining: ApiObject | undefined }[] = [];
-    for (const target of batch)
-      requested.push({ target, remaining: await requestDeletion(context, target, { ...options, yes }) });
+    for (const target of batch.toSorted((a, b) => Number(isContinuation(b)) - Number(isContinuation(a))))
+      requested.push({
+        target,
+        remaining: await requestDeletion(context, target, { ...options, acceptLoss }),
+      });
     for (const { target, remaining } of requested) await awaitDeletion(context, target, remaining, options);
   }
   if (!context.quiet) for (const database of recoverable) await reportKeptBackups(context, database);
@@ -139,67 +146,66 @@ async function fromFiles(context: Context, files: readonly string[]): Promise<re
   return targets;
 }
 
-/** Asks the user to confirm a deletion. `backups` are those that are deleted with their databases. */
+/** Gets the user's consent to the losses, and returns the accepted kinds. `backups` are those that are deleted with their databases. */
 async function confirmAll(
   context: Context,
   objects: readonly ApiObject[],
   backups: readonly ApiObject<'Backup'>[],
   options: DeleteOptions,
-): Promise<void> {
-  const { keepVolumes, keepBackups, yes = false } = options;
-  if (keepBackups && !objects.some(({ kind }) => hasBackups(kind)))
+): Promise<LossOptions['acceptLoss']> {
+  if (options.keepBackups && !objects.some(({ kind }) => hasBackups(kind)))
     throw usage('--keep-backups applies only to databases and backups');
-  if (keepVolumes) return;
-  await warnOfLostTime(context, objects, keepBackups);
-  if (!keepBackups) await confirmBackupDeletion(context, objects, yes);
+  // A suspension leaves the other objects alone.
+  const deleted = options.keepVolumes ? objects.filter(({ kind }) => kind === 'MongoDB') : objects;
+  const losses = [
+    ...(await lossesOfBackups(
+      context,
+      deleted.filter((object) => hasKind(object, 'Backup')),
+      options,
+    )),
+  ];
+  for (const { kind, metadata } of deleted.filter(({ kind }) => kind === 'MongoDB' || kind === 'Restore')) {
+    const params = { ns: metadata.namespace, plural: (await kindOf(kind)).plural, name: metadata.name };
+    const query = { ...queryOf(kind, options), dryRun: 'plan' } as const;
+    losses.push(
+      ...((await context.client.call('DELETE namespaces/{ns}/{plural}/{name}', { params, query })).losses ??
+        []),
+    );
+  }
+  const accepted = await askAboutRefused(context, losses, options);
+  if (options.keepVolumes) return accepted;
   listAffectedBackups(context, backups);
-  const databases = objects.filter((object) => object.kind === 'MongoDB' && !isWatched(object));
+  const databases = objects.filter(({ kind }) => kind === 'MongoDB');
   for (const { metadata } of databases.filter(({ spec }) => isBackupsOnlySpec(spec)))
     inform(context, `Deleting ${metadata.name} ends its backups. ${BACKUPS_ONLY_DELETION}`);
-  if (!yes && databases.length > 0) await confirmDataLoss(context, databases, backups);
-}
-
-/** Returns whether the user has agreed to give up an undo. */
-async function confirmLostUndo(context: Context, objects: readonly ApiObject[]): Promise<boolean> {
-  const undoable = objects.filter(
-    (object) => hasKind(object, 'Restore') && Date.parse(object.status?.undoUntil ?? '') > context.now(),
+  // An import brings a forgotten Backup back.
+  const yes = options.yes || (options.keepBackups && databases.length === 0);
+  const alternative =
+    databases.length > 0 ? '--keep-volumes to keep data and credentials' : '--keep-backups to keep the files';
+  await confirmPurpose(context, losses, { yes }, `add --yes, or ${alternative}`);
+  const unasked = losses.filter(({ intended, refused }) => !refused && (yes || !intended));
+  warnOfLosses(
+    context,
+    unasked,
+    `deleting ${listed(deleted.filter(({ kind }) => canLose(kind)).map(({ metadata }) => metadata.name))}`,
   );
-  if (undoable.length > 0)
-    await confirm(
-      context,
-      `deletes the data that restore ${namesOf(undoable)} replaced, so no undo is possible`,
-      'add --yes',
-    );
-  return undoable.length > 0;
+  return accepted;
 }
 
 const hasBackups = (kind: string): boolean => kind === 'MongoDB' || kind === 'Backup';
+const canLose = (kind: string): boolean => hasBackups(kind) || kind === 'Restore';
 
-const namesOf = (objects: readonly ApiObject[]): string =>
-  objects.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).join(', ');
-
-async function confirmDataLoss(
-  context: Context,
-  databases: readonly ApiObject[],
-  backups: readonly ApiObject[],
-): Promise<void> {
-  const names = namesOf(databases);
-  const { ask } = context.io;
-  const keepsData = databases.every(({ spec }) => isBackupsOnlySpec(spec));
-  if (ask === null) {
-    if (keepsData) throw usage(`deleting MongoDB ${names} ends its backups`, 'add --yes');
-    throw usage(
-      `deleting MongoDB ${names} destroys its data`,
-      'add --yes, or --keep-volumes to keep data and credentials',
-    );
-  }
-  const question = keepsData
-    ? `Stop backing up ${names}${backups.length > 0 ? ', and delete the backups' : ''}?`
-    : `Delete MongoDB ${names} with all data${backups.length > 0 ? ' and backups' : ''}? This cannot be undone.`;
-  if (await ask(question)) return;
-  context.terminal.err('nothing was deleted');
-  throw new Exit(EXIT.failed);
-}
+const queryOf = (
+  kind: string,
+  options: DeleteOptions,
+): Readonly<Record<string, string | true | undefined>> => ({
+  keepVolumes: options.keepVolumes || undefined,
+  keepBackups: (options.keepBackups && hasBackups(kind)) || undefined,
+  deleteBackups: (options.deleteBackups && kind === 'MongoDB') || undefined,
+  // The deletion of a Restore has no other effect, so it is for that loss.
+  discardUndo: (options.yes && kind === 'Restore') || undefined,
+  acceptLoss: canLose(kind) ? acceptLossQuery(options.acceptLoss) : undefined,
+});
 
 /** Returns the object while its deletion is pending, and undefined if it is already gone. */
 function requestDeletion(
@@ -208,14 +214,7 @@ function requestDeletion(
   options: DeleteOptions,
 ): Promise<ApiObject | undefined> {
   const { object, params } = locate(kind.plural, kind.namespaced ? namespace : null, name);
-  const keepVolumes = options.keepVolumes || undefined;
-  const keepBackups = (options.keepBackups && hasBackups(kind.kind)) || undefined;
-  const deleteBackups = (options.deleteBackups && kind.kind === 'MongoDB') || undefined;
-  const discardUndo = (options.yes && kind.kind === 'Restore') || undefined;
-  const request = client.call(`DELETE ${object}`, {
-    params,
-    query: { keepVolumes, keepBackups, deleteBackups, discardUndo },
-  });
+  const request = client.call(`DELETE ${object}`, { params, query: queryOf(kind.kind, options) });
   // A continuation may have gone with its snapshot.
   return kind.kind === 'Backup'
     ? request.catch(ignoring('NotFound')).then((each) => each ?? undefined)

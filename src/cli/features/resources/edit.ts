@@ -1,4 +1,5 @@
 /** `belay edit` and `belay patch`. An edit that is not applied stays in its file. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,6 +9,7 @@ import type { ApiObject } from '../../../api/objects.ts';
 import type { PlanAnswer } from '../../../api/preview.ts';
 import { equalValues } from '../../../base/equal.ts';
 import { BelayError, hasCode, permanent, usage } from '../../../base/error.ts';
+import { kindsOf } from '../../../base/losses.ts';
 import { parseDocuments } from '../../../model/input/yaml.ts';
 import { editable, sameDocument } from '../../../model/schema/editable.ts';
 import { isMap, type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
@@ -15,7 +17,13 @@ import { locate } from '../../core/connection/client.ts';
 import { type Context, inform, namespaceFor, printResult, targetOf, warn } from '../../core/context.ts';
 import { isDocumentRefusal, noteText, report, reportOn, syntaxReports } from '../../core/display/reports.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { confirm } from '../../core/input/confirm.ts';
+import {
+  acceptLossQuery,
+  askAboutRefused,
+  canAsk,
+  type LossOptions,
+  warnOfLosses,
+} from '../../core/input/losses.ts';
 import { asText } from '../../core/output.ts';
 import { planText } from '../preview/display.ts';
 
@@ -28,10 +36,10 @@ interface Edit {
   readonly at: ReturnType<typeof locate>;
   readonly base: ApiObject;
   readonly file: string;
-  readonly yes: boolean;
+  readonly options: LossOptions;
 }
 
-export async function edit(context: Context, words: readonly string[], yes: boolean): Promise<void> {
+export async function edit(context: Context, words: readonly string[], options: LossOptions): Promise<void> {
   const { client, terminal, io } = context;
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Secret')
@@ -49,7 +57,7 @@ export async function edit(context: Context, words: readonly string[], yes: bool
   try {
     do {
       await runEditor(file, io.env);
-      result = await save(context, { at, base, file, yes });
+      result = await save(context, { at, base, file, options });
     } while (result === 'refused' && (await io.ask?.('Edit it again?')));
     if (result === 'refused') throw new Exit(EXIT.refused);
   } catch (failure) {
@@ -98,12 +106,15 @@ async function save(context: Context, edit: Edit): Promise<Result> {
     const plan = await context.client.call(`PUT ${edit.at.object}`, {
       params: edit.at.params,
       body: value,
-      query: { dryRun: 'plan', ...confirming(value, edit.yes) },
+      query: { dryRun: 'plan', ...accepting(value, edit.options.acceptLoss) },
     });
     for (const note of plan.warnings) inform(context, noteText(document, 'warning', note));
-    if (!(await accepts(context, plan, edit.yes))) return 'refused';
-    const isConfirmed = edit.yes || (plan.deletes !== undefined && context.io.ask !== null);
-    return await replace(context, edit, value, confirming(value, isConfirmed));
+    const asks = canAsk(context, edit.options);
+    if (asks && !(await accepts(context, plan))) return 'refused';
+    const accepted = asks ? kindsOf(plan.losses ?? []) : edit.options.acceptLoss;
+    const stored = await replace(context, edit, value, accepting(value, accepted));
+    if (!asks) warnOfLosses(context, plan.losses);
+    return stored;
   } catch (error) {
     if (!isDocumentRefusal(error) || error.code === 'Conflict') throw error;
     await report(context, [reportOn(document, context.namespace, error)]);
@@ -111,36 +122,31 @@ async function save(context: Context, edit: Edit): Promise<Result> {
   }
 }
 
-type Confirmation = { readonly deleteBackups?: true };
+type Acceptance = { readonly acceptLoss?: string | undefined };
 
-/** The query parameter that confirms a deletion of backups. Only the routes of a MongoDB have it. */
-const confirming = ({ kind }: { readonly kind?: unknown }, isConfirmed: boolean): Confirmation =>
-  isConfirmed && kind === 'MongoDB' ? { deleteBackups: true } : {};
+/** Only the change of a MongoDB can be refused for a loss, so the routes of other kinds lack the parameter. */
+const accepting = ({ kind }: { readonly kind?: unknown }, kinds: LossOptions['acceptLoss']): Acceptance =>
+  kind === 'MongoDB' ? { acceptLoss: acceptLossQuery(kinds) } : {};
 
 const identity = (document: Loose): string =>
   [document['kind'], textAt(document, 'metadata', 'namespace'), textAt(document, 'metadata', 'name')].join(
     '/',
   );
 
-/**
- * Asks on a terminal about a change that interrupts something, would be blocked or deletes backups.
- * From a script, the server refuses a change that deletes backups.
- */
-async function accepts({ io, terminal }: Context, plan: PlanAnswer, yes: boolean): Promise<boolean> {
+/** Asks about a change that interrupts something, would be blocked or loses something. */
+async function accepts({ io, terminal }: Context, plan: PlanAnswer): Promise<boolean> {
   const harmless =
-    plan.deletes === undefined &&
-    plan.refusals.length === 0 &&
-    plan.steps.every(({ effect }) => effect === 'None');
-  if (harmless || yes || io.ask === null) return true;
+    !plan.losses?.length && plan.refusals.length === 0 && plan.steps.every(({ effect }) => effect === 'None');
+  if (harmless) return true;
   terminal.err(planText(plan, true));
-  return io.ask('Apply this change?');
+  return (await io.ask?.('Apply this change?')) === true;
 }
 
 async function replace(
   { client }: Context,
   { at, base }: Edit,
   document: Loose,
-  query: Confirmation,
+  query: Acceptance,
 ): Promise<ApiObject> {
   for (let attempt = 1; ; attempt++) {
     const current = await client.call(`GET ${at.object}`, { params: at.params });
@@ -165,7 +171,7 @@ export async function patch(
   context: Context,
   words: readonly string[],
   text: string,
-  yes: boolean,
+  options: LossOptions,
 ): Promise<void> {
   const { client } = context;
   const { kind, name } = await targetOf(words);
@@ -178,13 +184,15 @@ export async function patch(
   const plan = await client.call(`PATCH ${object}`, {
     params,
     body,
-    query: { dryRun: 'plan', ...confirming(kind, yes) },
+    query: { dryRun: 'plan', ...accepting(kind, options.acceptLoss) },
   });
   for (const { path, message } of plan.warnings) warn(context, `${path} ${message}`);
-  if (plan.deletes !== undefined)
-    await confirm(context, `change permanently deletes ${plan.deletes}`, 'add --yes');
+  const query = accepting(kind, await askAboutRefused(context, plan.losses, options));
+  warnOfLosses(
+    context,
+    plan.losses?.filter(({ refused }) => !refused),
+  );
   const what = `${kind.plural}/${name}`;
-  const query = confirming(kind, yes || plan.deletes !== undefined);
   await printResult(
     context,
     await client.call(`PATCH ${object}`, { params, body, query }),

@@ -16,6 +16,7 @@ export function siteCommands(program: CliCommand): void {
       collect,
     )
     .option('--even-if-writing', 'continue although the site still accepts writes, and give those up')
+    .acceptsLosses('writes', 'restorable-times', 'backups', 'protection')
     .option('-y, --yes', 'do not ask for confirmation')
     .addOption(timeOption('--timeout <duration>', 'time to wait for each database', '5m'))
     .examples('belay site failover prague --plan', 'belay site failover prague --yes')

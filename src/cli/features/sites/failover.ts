@@ -2,21 +2,23 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DatabaseFailover, FailoverPlan, ReplicaSetFailover } from '../../../api/sites.ts';
-import { asBelayError, permanent, refused } from '../../../base/error.ts';
+import { asBelayError, refused } from '../../../base/error.ts';
+import { judgeLosses, refuseLosses } from '../../../base/losses.ts';
 import { formatList, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { lossesOf } from '../../../mongodb/plan/losses/losses.ts';
 import { getObject } from '../../core/connection/client.ts';
 import { type Context, inform, printData, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { confirm } from '../../core/input/confirm.ts';
+import type { LossOptions } from '../../core/input/losses.ts';
 import { inLine } from '../../core/output.ts';
 import { requestOperation } from '../operations/commands.ts';
 import { apply } from '../resources/apply.ts';
 
-interface Options {
+interface Options extends LossOptions {
   readonly plan?: boolean;
   readonly filename?: readonly string[];
   readonly evenIfWriting?: boolean;
-  readonly yes?: boolean;
   readonly timeout: Millis;
 }
 
@@ -68,13 +70,15 @@ async function checkConsent(
   { site, databases }: FailoverPlan,
   options: Options,
 ): Promise<void> {
-  const writing = databases.filter(({ stillWriting }) => stillWriting.length > 0);
-  if (writing.length > 0 && !options.evenIfWriting)
-    throw permanent(
-      'OriginalRunning',
-      `site ${site} still accepts writes for ${formatList(writing.map(fullName))}`,
-      'repair the network or stop that site; to give up its writes, add --even-if-writing',
-    );
+  const losses = databases.flatMap((database) =>
+    lossesOf({
+      type: 'Abandon',
+      subject: `${fullName(database)} in site ${site}`,
+      signs: database.stillWriting,
+      remedy: 'repair the network or stop that site; to give up its writes, add --even-if-writing',
+    }),
+  );
+  refuseLosses(judgeLosses(losses, options), 'OriginalRunning');
   const paused = databases.filter((database) => database.paused);
   if (paused.length > 0 && options.filename === undefined)
     throw refused(
@@ -143,7 +147,8 @@ export async function failover(context: Context, site: string, options: Options)
   const plain: Context = structured(context)
     ? { ...context, terminal: { ...context.terminal, out: () => {} } }
     : context;
-  if (options.filename !== undefined) await apply(plain, { filename: options.filename });
+  if (options.filename !== undefined)
+    await apply(plain, { filename: options.filename, acceptLoss: options.acceptLoss });
   const results = await Promise.all(
     plan.databases.map((database) => failOver(plain, database, site, options)),
   );

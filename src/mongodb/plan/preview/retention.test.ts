@@ -22,23 +22,22 @@ function history(): BackupFixture {
   return f;
 }
 
-const until = (day: number): string =>
-  `the restorable time from 1970-04-12T00:00:00Z to 1970-04-${day}T00:00:00Z`;
+const until = (day: number) => [{ from: Date.UTC(1970, 3, 12), to: Date.UTC(1970, 3, day) }];
 
-test.each<[Keep, string | undefined]>([
-  [{ weekly: 1, daily: 9 }, undefined],
-  [{}, undefined],
-  [{ weekly: 4, daily: 2 }, '1 backup (daily-1)'],
-  [{ daily: 3 }, until(13)],
-  [{ renamed: 4, daily: 1 }, `2 backups (daily-1, daily-2) and ${until(15)}`],
-])('the schedules %j delete %s', (keep, expected) => {
+test.each<[Keep, readonly string[], readonly object[]]>([
+  [{ weekly: 1, daily: 9 }, [], []],
+  [{}, [], []],
+  [{ weekly: 4, daily: 2 }, ['daily-1'], []],
+  [{ daily: 3 }, [], until(13)],
+  [{ renamed: 4, daily: 1 }, ['daily-1', 'daily-2'], until(15)],
+])('the schedules %j delete %j', (keep, backups, times) => {
   const f = history();
   const desired = { ...f.desired, backup: { ...f.desired.backup!, schedules: schedules(keep) } };
-  expect(retentionLoss(f.scene(), desired)).toBe(expected);
+  expect(retentionLoss(f.scene(), desired)).toEqual({ backups, times });
   f.storage = { problem: { reason: 'StorageUnavailable', message: 'down' } };
-  expect(retentionLoss(f.scene(), desired)).toBe(expected);
+  expect(retentionLoss(f.scene(), desired)).toEqual({ backups, times });
   Object.assign(f, { storage: {}, desired });
-  expect(f.expired()).toEqual(expected?.match(/daily-\d/g) ?? []);
+  expect(f.expired()).toEqual(backups);
 });
 
 test('a file of 0.7.0, whose schedules now take snapshots in a window, loses no backup and no time', () => {
@@ -50,7 +49,7 @@ test('a file of 0.7.0, whose schedules now take snapshots in a window, loses no 
     schedules: own.schedules.map((each) => ({ ...each, type: 'snapshot' as const })),
     continuous: { window: 14 * DAY, interval: SECOND },
   };
-  expect(retentionLoss(f.scene(), { ...f.desired, backup })).toBeUndefined();
+  expect(retentionLoss(f.scene(), { ...f.desired, backup })).toEqual({ backups: [], times: [] });
 });
 
 test("a new window's first daily snapshot does not expire the base backups from before it", () => {

@@ -1,6 +1,5 @@
 /** The backups and restorable times that retention deletes because of a change to `spec.backup`. */
 import { joinPeriods, type Period } from '../../../base/uncertainTimes.ts';
-import { formatCount } from '../../../base/units.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import type { Desired } from '../core/types.ts';
 import { archiveStart } from '../protection/backup/archive/retention.ts';
@@ -17,7 +16,7 @@ import { timeOf, withRange } from '../protection/backup/catalog/restorePoints.ts
 import { expiredOn, oldestBase } from '../protection/backup/catalog/retention.ts';
 import { destinationsOf } from '../protection/backup/destinations.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';
-import { listed, lostTimeText, offeredTimes, without } from './lostTime.ts';
+import { offeredTimes, without } from './lostTime.ts';
 
 /** Ignores what only delays a deletion: a storage that is down, a running restore, and the wait for the next oplog chunk. */
 function retained(input: PlannerInput): {
@@ -52,8 +51,11 @@ function retained(input: PlannerInput): {
   };
 }
 
-/** What a change of retention deletes, worded to follow "This change deletes". Undefined if it deletes nothing. */
-export function retentionLoss(input: PlannerInput, desired: Desired): string | undefined {
+/** The names of the backups, and the restorable times, that a change of retention deletes. */
+export function retentionLoss(
+  input: PlannerInput,
+  desired: Desired,
+): { readonly backups: readonly string[]; readonly times: readonly Period[] } {
   const before = destinationsOf(input).map(retained);
   const after = destinationsOf({ ...input, desired }).map(retained);
   const kept = new Set(after.flatMap(({ backups }) => backups.map(({ uid }) => uid)));
@@ -62,9 +64,5 @@ export function retentionLoss(input: PlannerInput, desired: Desired): string | u
   );
   // Each time counts once, also if several destinations lose it.
   const spans = joinPeriods(before.flatMap((each) => each.spans));
-  const losses = [
-    ...(names.length === 0 ? [] : [`${formatCount(names.length, 'backup')} (${listed(names)})`]),
-    ...lostTimeText(after.flatMap(({ spans }) => spans).reduce(without, spans)),
-  ];
-  return losses.join(' and ') || undefined;
+  return { backups: names, times: after.flatMap(({ spans }) => spans).reduce(without, spans) };
 }

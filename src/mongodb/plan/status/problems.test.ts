@@ -3,13 +3,13 @@ import { Archived } from '../../../../test/support/plan/archived.ts';
 import { BackupFixture } from '../../../../test/support/plan/backups.ts';
 import { FILLING_DISK, pausedAndFailing, statusOf } from '../../../../test/support/plan/problems.ts';
 import { HOUR, MINUTE } from '../../../base/units.ts';
-import { unsavedWritesText } from '../../../model/kinds/deletion.ts';
 import { MEMBER_CAUSES, OUTAGE_CAUSES } from '../../../model/kinds/health.ts';
 import type { MongoDBSpec } from '../../../model/kinds/mongodb.ts';
 import { type MongoDBStatus, mongodbStatusSchema } from '../../../model/kinds/mongodbStatus.ts';
 import { codeFor } from '../../../model/kinds/problemTable.ts';
 import { problemStatus } from '../core/problemList.ts';
 import { type ProblemDraft, problem, problemsOf } from '../core/problems.ts';
+import { lossesOf } from '../losses/losses.ts';
 import { eventsFor } from './events.ts';
 
 const codesOf = ({ problems = [] }: Pick<MongoDBStatus, 'problems'>): readonly string[] =>
@@ -27,9 +27,13 @@ test('a paused database whose archive fails and whose disk is filling shows all 
 
 test("the refusal of a deletion names the archive's failure, although BackupReady names the pause", () => {
   const spec = { backup: { enabled: true, recoveryWindow: '1d' } } as MongoDBSpec;
-  const refusalOf = (database: Archived): string | null =>
-    unsavedWritesText({ metadata: { name: 'orders' }, spec, status: statusOf(database) });
-  expect(refusalOf(new Archived())).toBeNull();
+  const refusalOf = (fixture: Archived): string | undefined => {
+    const database = { metadata: { namespace: 'default', name: 'orders' }, spec, status: statusOf(fixture) };
+    const { state } = fixture.scene();
+    const losses = lossesOf({ type: 'DeleteDatabase', database, state, all: [], deleted: [], undoable: [] });
+    return losses.find(({ kind }) => kind === 'writes')?.description;
+  };
+  expect(refusalOf(new Archived())).toBeUndefined();
   expect(refusalOf(pausedAndFailing())).toMatch(/cannot be restored: the oplog of orders is not archived/);
 });
 

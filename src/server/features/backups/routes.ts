@@ -1,7 +1,11 @@
 import { BACKUPS, LATEST_WRITES } from '../../../api/backups.ts';
 import { OPLOG_SEARCH } from '../../../api/oplogSearch.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { refused } from '../../../base/error.ts';
+import { refuseLosses } from '../../../base/losses.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type CallOf, type Endpoint, implement } from '../../http/route.ts';
+import { chooseLatest } from '../../objects/latestTarget.ts';
 import { getObject } from '../../objects/objects.ts';
 import { presentList, presentObject } from '../../objects/present.ts';
 import { awaitUpload } from '../../objects/uploadRequest.ts';
@@ -15,8 +19,21 @@ export function backupRoutes(deps: ApiDeps): readonly Endpoint[] {
     { ...BACKUPS, ...OPLOG_SEARCH, ...LATEST_WRITES },
     {
       archiveLatestWrites: async ({ key, query }) => {
-        const upload = await awaitUpload(deps, await getObject(deps, key('Backup')), query('until'));
-        return { ...upload, backup: presentObject(upload.backup) };
+        const { backup, later, until } = await awaitUpload(deps, await getObject(deps, key('Backup')), {
+          until: query('until'),
+        });
+        return { backup: presentObject(backup), done: later !== 'uploading', until };
+      },
+      chooseRestoreTarget: async ({ param, body, query }) => {
+        const dryRun = query('dryRun') !== undefined;
+        const list = belay(param('ns'), 'backup', 'list', '-o', 'wide');
+        const latest = await chooseLatest(deps, param('ns'), body, {
+          dryRun,
+          consent: { acceptLoss: query('acceptLoss') },
+          refusal: (message) => refused(message, `list the backups with: ${list}`),
+        });
+        if (!dryRun && 'target' in latest) refuseLosses(latest.losses ?? []);
+        return latest;
       },
       findDestructiveWrites: ({ key, query }) => {
         const collection = query('collection');

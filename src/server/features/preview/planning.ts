@@ -2,6 +2,8 @@
 
 import type { PlanAnswer, PlannedSteps } from '../../../api/preview.ts';
 import { equalValues } from '../../../base/equal.ts';
+import { judgeLosses } from '../../../base/losses.ts';
+import type { Loss } from '../../../base/lossKinds.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { isMap } from '../../../model/schema/paths.ts';
@@ -11,6 +13,7 @@ import type { PlannerInput } from '../../../mongodb/plan/core/planner.ts';
 import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
 import type { State } from '../../../mongodb/plan/core/types.ts';
 import { clientWarnings, finishWarnings } from '../../../mongodb/plan/external/adoption/status.ts';
+import { lossesOf } from '../../../mongodb/plan/losses/losses.ts';
 import { operationWait } from '../../../mongodb/plan/operations.ts';
 import { patchNotices } from '../../../mongodb/plan/patches/status.ts';
 import { rangeWarnings } from '../../../mongodb/plan/preview/archive.ts';
@@ -22,10 +25,10 @@ import { conversionWarnings } from '../../../mongodb/plan/protection/backup/conv
 import { syncWarnings } from '../../../mongodb/plan/repair/initialSync.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { asAdoptionWarning } from '../../objects/adoption.ts';
+import { unconfirmedRetention } from '../../objects/losses.ts';
 import type { Applied } from '../../objects/objects.ts';
 import type { AdmittedOperation } from '../../objects/operationDocuments.ts';
 import { fcvWarnings } from '../../objects/rehearsals.ts';
-import { unconfirmed } from '../../objects/retention.ts';
 import { sceneOf } from '../../objects/scene.ts';
 import { differences } from '../../objects/specChanges.ts';
 import { adoptionPlanWarnings, certificateRefusals } from './adoption.ts';
@@ -42,7 +45,7 @@ export async function planDocument(
   applied: Applied,
   current: StoredObject | null,
 ): Promise<PlanAnswer> {
-  const { object, name } = applied;
+  const { object, name, losses = [] } = applied;
   if (name === null)
     return {
       kind: 'Nothing',
@@ -70,7 +73,8 @@ export async function planDocument(
     // The defaults in the spec of a watched set do not describe it.
     changes:
       current === null || isWatched(current) !== isWatched(object) ? [] : changes.map(withoutUnusedPitr),
-    ...unconfirmed(applied.retention),
+    losses,
+    ...unconfirmedRetention(losses),
     warnings: [...applied.warnings, ...warnings],
     generation: { from, to },
     ...steps,
@@ -95,6 +99,19 @@ async function planSteps(
   const steps = outcome === 'unchanged' ? [] : [{ ...step, reason: 'Requested' }];
   return { steps, refusals: [], converges: true };
 }
+
+/** A deletion has only losses, and no steps. */
+export const planDeletion = ({ kind, namespace, name }: ObjectKey, losses: readonly Loss[]): PlanAnswer => ({
+  ...{ kind, namespace, name, about: `deletion of ${kind} ${namespace}/${name}`, losses },
+  ...{
+    generation: { from: null, to: null },
+    changes: [],
+    steps: [],
+    refusals: [],
+    warnings: [],
+    converges: true,
+  },
+});
 
 /** Previews an operation. */
 export async function planOperation(
@@ -131,7 +148,7 @@ export async function planOperation(
     about: `${operation.spec.type} of ${cluster.metadata.namespace}/${cluster.metadata.name}`,
     generation: { from: null, to: 1 },
     changes: [],
-    ...(operation.spec.type === 'RestartMigration' && { deletes: 'the data that has been copied' }),
+    losses: judgeLosses(lossesOf({ type: 'Operate', spec, database: cluster }), {}),
     ...(operation.spec.type === 'Compact' &&
       (await planCompaction(deps, cluster, operation.spec.collections))),
     warnings: [

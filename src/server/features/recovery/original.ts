@@ -1,8 +1,8 @@
 /** Looks for signs that the original of a database still runs, although this installation does not manage it. */
 
 import { pause } from '../../../base/clock.ts';
-import { permanent } from '../../../base/error.ts';
-import { DAY, formatList, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { judgeLosses, refuseLosses } from '../../../base/losses.ts';
+import { DAY, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
@@ -10,6 +10,7 @@ import { textAt, valueAt } from '../../../model/schema/paths.ts';
 import { millisOf } from '../../../model/schema/quantity.ts';
 import { candidateOf } from '../../../mongodb/effects/protection/backup/catalog/imports.ts';
 import { succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
+import { lossesOf } from '../../../mongodb/plan/losses/losses.ts';
 import { reachOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { addressesIn } from '../../../mongodb/plan/protection/recovery/applications.ts';
 import type { FoundMember } from '../../../mongodb/plan/protection/recovery/takeOver.ts';
@@ -125,17 +126,21 @@ async function archiveGrows(deps: ApiDeps, { storage, backup, record }: Recovery
   return false;
 }
 
+/** Looking for the signs can take two minutes. */
 export async function refuseLivingOriginal(
   deps: ApiDeps,
   name: string,
   source: RecoverySource,
 ): Promise<void> {
   const members = await signsOfMembers(deps, source);
-  if (members.length === 0 && !(await archiveGrows(deps, source))) return;
-  const signs = members.length > 0 ? formatList(members) : 'its oplog archive is still growing';
-  throw permanent(
+  const signs =
+    members.length === 0 && (await archiveGrows(deps, source))
+      ? ['its oplog archive is still growing']
+      : members;
+  const remedy =
+    'to keep its members and all their writes, join their hosts to this installation and add --take-over; to give up the writes that the storage lacks, stop the members and add --set-is-lost';
+  refuseLosses(
+    judgeLosses(lossesOf({ type: 'Abandon', subject: name, signs, remedy }), {}),
     'OriginalRunning',
-    `${name} seems to be running still: ${signs}`,
-    `to keep its members and all their writes, join their hosts to this installation and add --take-over; to give up the writes that the storage lacks, stop the members and add --set-is-lost`,
   );
 }

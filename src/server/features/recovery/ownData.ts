@@ -103,7 +103,7 @@ async function refuseRunningMembers(
   await authorizeRecord(deps, source);
   const signs = await signsOfMembers(deps, source);
   if (signs.length === 0) return;
-  const remove = belay(namespace, 'delete', 'mongodb', name, '--keep-backups');
+  const remove = belay(namespace, 'delete', 'mongodb', name);
   const recover = belay(namespace, 'restore', 'recover', name, '--storage', source.storage.metadata.name);
   throw permanent(
     'OriginalRunning',

@@ -10,14 +10,14 @@ import { recover } from './service.ts';
 
 export const recoveryRoutes = (deps: ApiDeps): readonly Endpoint[] =>
   implement(RECOVERY, {
-    recoverDatabase: async ({ key, body, identity: by, request }) => {
+    recoverDatabase: async ({ key, body, identity: by, request, query }) => {
       check(by !== null, 'recovery', 'the route needs a role');
       const { database, document, pending: _, dryRun, ...options } = body;
       const storage = key('BackupStorage');
       const fields = { storage: storage.name, ...options, ...(document && { document: 'given' }) };
       noteAudit(request, { target: `MongoDB/${database}`, detail: fieldsText(fields) });
       const actor = { api: 'rest', actor: by.name, credential: by.id, address: request.ip } as const;
-      const recovery = await recover(deps, storage, body, { by, actor });
+      const recovery = await recover(deps, storage, body, { by, actor }, query('acceptLoss'));
       const { backup, time, users } = recovery;
       const detail = fieldsText({ ...fields, ...(!body.takeOver && { backup, time }), users });
       noteAudit(request, { detail, skip: dryRun === true });

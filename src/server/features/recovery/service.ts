@@ -3,6 +3,8 @@
 import type { Recovery, RecoveryRequest } from '../../../api/recovery.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { malformed, notFound, permanent, refused } from '../../../base/error.ts';
+import { acceptedKinds } from '../../../base/losses.ts';
+import type { LossKind } from '../../../base/lossKinds.ts';
 import { Secret } from '../../../base/secret.ts';
 import { formatList, formatMoment } from '../../../base/units.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
@@ -33,6 +35,7 @@ import { deletedSourceOf } from '../../../mongodb/plan/protection/restore/cloneS
 import { requireRole } from '../../../security/grants.ts';
 import type { ApiDeps, Identity } from '../../deps.ts';
 import { withNamespace } from '../../objects/admission.ts';
+import { refuseDocument } from '../../objects/losses.ts';
 import { authorizeDocument } from '../../objects/namespaceAccess.ts';
 import { applyDocument, getObject } from '../../objects/objects.ts';
 import { hostsOf, uncertified } from '../external/discovery.ts';
@@ -91,9 +94,14 @@ async function withPending(
 export async function recover(
   stored: ApiDeps,
   storageKey: ObjectKey<'BackupStorage'>,
-  request: RecoveryRequest,
+  given: RecoveryRequest,
   caller: Caller,
+  acceptLoss: readonly LossKind[] = [],
 ): Promise<Recovery> {
+  const request = {
+    ...given,
+    setIsLost: acceptedKinds({ setIsLost: given.setIsLost, acceptLoss }).includes('writes'),
+  };
   const { by } = caller;
   const database = { namespace: storageKey.namespace, name: request.database };
   checkRequest(request, by);
@@ -132,9 +140,9 @@ export async function recover(
   };
   const spec = { ...mapAt(document, 'spec'), dataSource };
   const create = (object: Loose, dryRun = false): ReturnType<typeof applyDocument> =>
-    applyDocument(deps, object, database.namespace, { by, dryRun, absent: 'create' });
+    applyDocument(deps, object, database.namespace, { by, dryRun, acceptLoss, absent: 'create' });
   // The database is created last, because a repeated request is refused once it exists.
-  await create({ ...document, spec }, true);
+  refuseDocument((await create({ ...document, spec }, true)).losses ?? [], false);
   const restored = await restoreUsers(deps, database, source.record, create);
   const { warnings } = await create({ ...document, spec });
   const admissionNotes = warnings.map(({ path, message }) => `${path}: ${message}`);

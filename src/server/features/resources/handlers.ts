@@ -5,6 +5,8 @@ import type { PlanAnswer } from '../../../api/preview.ts';
 import type { collectionRoutes, objectRoutes, RESOURCES } from '../../../api/resources.ts';
 import type { ResponseOf } from '../../../api/route.ts';
 import { malformed, permanent } from '../../../base/error.ts';
+import { lossProblem } from '../../../base/losses.ts';
+import type { LossKind } from '../../../base/lossKinds.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type KindInfo } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
@@ -13,13 +15,13 @@ import type { ApiDeps } from '../../deps.ts';
 import { noteAudit, regardingOf, restoreDetail } from '../../http/auditRequest.ts';
 import type { Call, CallOf } from '../../http/route.ts';
 import { keyOf, withNamespace } from '../../objects/admission.ts';
-import { deletionWarnings } from '../../objects/backupDeletions.ts';
+import { deleteObject } from '../../objects/deletion.ts';
+import { unconfirmedRetention } from '../../objects/losses.ts';
 import { authorizeTarget, namespaceOfDocument } from '../../objects/namespaceAccess.ts';
 import {
   type Applied,
   applyDocument,
   type Conditions,
-  deleteObject,
   getObject,
   patchObject,
 } from '../../objects/objects.ts';
@@ -30,10 +32,9 @@ import {
   presentObject,
   presentTopology,
 } from '../../objects/present.ts';
-import { unconfirmed } from '../../objects/retention.ts';
 import { differences } from '../../objects/specChanges.ts';
 import { withPendingSecrets } from '../preview/pendingSecrets.ts';
-import { planDocument } from '../preview/planning.ts';
+import { planDeletion, planDocument } from '../preview/planning.ts';
 import { streamEvents, streamWatch } from './stream.ts';
 
 type KindRoutes = ReturnType<typeof collectionRoutes> & ReturnType<typeof objectRoutes>;
@@ -177,7 +178,8 @@ async function writeOrPlan<Response>(
   const applied = await write({
     by: call.identity,
     dryRun: mode !== undefined,
-    deleteBackups: call.query('deleteBackups') === true,
+    confirmRetention: call.query('deleteBackups'),
+    acceptLoss: call.query('acceptLoss'),
     beforeWrite,
   });
   return mode === 'plan' ? planDocument(deps, applied, current) : respond(applied);
@@ -185,11 +187,11 @@ async function writeOrPlan<Response>(
 
 function answer(call: WriteCall, applied: Applied): ApiObject {
   const dry = call.query('dryRun') !== undefined;
-  const { object, outcome, warnings } = applied;
+  const { object, outcome, warnings, losses = [] } = applied;
   if (object === null) throw malformed('the document’s kind does not match the path');
   noteChange(call, applied);
   if (!dry) call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
-  for (const { path, message } of warnings)
+  for (const { path, message } of [...warnings, ...losses.map(lossProblem)])
     call.reply.header('warning', warningHeader(`${path}: ${message}`));
   if (outcome === 'created' && !dry) call.reply.status(201);
   return presentObject(object);
@@ -234,20 +236,25 @@ export async function remove(
   deps: ApiDeps,
   call: KindCall<'delete'>,
   info: KindInfo,
-): Promise<ApiObject | undefined> {
-  const current = await deps.store.get(keyOfCall(call, info));
-  authorizeTarget(call.identity, current);
-  const warnings = await deletionWarnings(deps.store, current, call.query('keepBackups') === true);
-  const object = await deleteObject(deps, keyOfCall(call, info), {
+): Promise<ApiObject | PlanAnswer | undefined> {
+  const key = keyOfCall(call, info);
+  const dryRun = call.query('dryRun') !== undefined;
+  authorizeTarget(call.identity, await deps.store.get(key));
+  const { object, losses } = await deleteObject(deps, key, {
+    dryRun,
     keepVolumes: call.query('keepVolumes') === true,
     keepBackups: call.query('keepBackups') === true,
     deleteBackups: call.query('deleteBackups') === true,
     discardUndo: call.query('discardUndo') === true,
+    acceptLoss: call.query('acceptLoss') as readonly LossKind[] | undefined,
     ifMatch: etag(call.header('if-match')),
     ...(call.identity === null ? {} : { by: call.identity.name }),
   });
-  for (const warning of warnings) call.reply.header('warning', warningHeader(warning));
-  return object === null ? void call.reply.status(204) : presentObject(object);
+  if (dryRun) return planDeletion(key, losses);
+  for (const { description } of losses)
+    call.reply.header('warning', warningHeader(`deleting ${key.name} loses ${description}`));
+  call.reply.status(object === null ? 204 : 202);
+  return object === null ? undefined : presentObject(object);
 }
 
 /** Events of an object, a namespace or all, as a list or a stream. */
@@ -288,13 +295,14 @@ export async function apply(
     applyDocument(deps, document, namespace, conditions);
   return writeOrPlan(deps, call, keyOf(document, namespace), write, (applied) => {
     noteChange(call, applied);
-    const { outcome, name, object, warnings, retention } = applied;
+    const { outcome, name, object, warnings, losses = [] } = applied;
     return {
       outcome,
       name,
       objects: object === null ? [] : [presentObject(object)],
       warnings,
-      ...unconfirmed(retention),
+      losses,
+      ...unconfirmedRetention(losses),
     };
   });
 }

@@ -6,7 +6,6 @@ import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { listAll } from '../../../../engine/listAll.ts';
 import { eventOn, type ObjectKey } from '../../../../engine/store.ts';
 import type { SourceDocument } from '../../../../model/index.ts';
-import { CONFIRM_RETENTION_FIELD } from '../../../../model/kinds/retention.ts';
 import { textAt } from '../../../../model/schema/paths.ts';
 import type { ControlPlane } from '../../../../server/controlplane.ts';
 import type { RunningServer } from '../../../../server/start.ts';
@@ -16,7 +15,7 @@ import { inApplyOrder } from '../../../core/input/batchReferences.ts';
 import { readSources } from '../../../core/input/documents.ts';
 import type { Io } from '../../../core/io.ts';
 import { isJob } from '../../../core/jobs.ts';
-import { applyDocument, validateDocuments } from '../../resources/apply.ts';
+import { applyDocument, lossReports, validateDocuments } from '../../resources/apply.ts';
 import { readApplied, recordApplied } from './appliedObjects.ts';
 import { readSecretFiles } from './secretFiles.ts';
 
@@ -123,12 +122,8 @@ async function applyFile(
     ...syntaxReports(problems),
     ...ownRefusals(context, documents, secretFiles),
     ...validated.reports,
-    // A dry run only warns of a retention that is not confirmed.
-    ...validated.dryRuns.flatMap((result, index) =>
-      ('answer' in result ? result.answer.warnings : [])
-        .filter(({ path }) => path === CONFIRM_RETENTION_FIELD)
-        .map(({ path, message }) => refusal(context, documents[index]!, path, message)),
-    ),
+    // The start-up file has no flags, so it accepts a loss in a field.
+    ...lossReports(context, documents, validated.dryRuns, false),
     ...(problems.length > 0 ? [] : ((await files.check?.(documents)) ?? [])),
   ];
   if (reports.length > 0) return reports.map(reportText);

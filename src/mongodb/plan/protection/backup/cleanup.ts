@@ -30,7 +30,11 @@ function heldDeletion(input: PlannerInput): Decision {
     'BackupCleanup',
     `the deletion waits, because the last writes are not archived: ${cause}`,
     manual('repair the storage or the members, and the deletion continues'),
-    { ...KEEP, description: 'to lose those writes, repeat the deletion and keep the backups' },
+    {
+      action: 'DeleteDatabase',
+      acceptLoss: 'writes',
+      description: 'to lose those writes, repeat the deletion and accept that',
+    },
   );
 }
 

@@ -122,7 +122,7 @@ test('each storage keeps its own window, and a plan names what a shorter one del
   expect(daysKept).toEqual([1, 4]);
   const before = db.scene();
   choose(db, 'main', { second: DAY });
-  expect(retentionLoss(before, db.desired)).toMatch(/^3 backups .* and the restorable time from/);
+  expect(retentionLoss(before, db.desired)).toMatchObject({ backups: { length: 3 }, times: { length: 1 } });
 });
 
 test('locks that are not extended are reported when half of their period is left', () => {

@@ -257,7 +257,7 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
       ...otherSources(input),
       {
         action: 'DeleteDatabase',
-        keepBackups: true,
+        acceptLoss: 'writes',
         description: `if the data cannot be recovered, delete the database${capabilitiesOf(input.desired).externalRuntimes ? ' and all its claims,' : ''} and create it again`,
       },
     ];

@@ -73,18 +73,6 @@ export function latestProblem({ name, status }: Candidate): string | null {
     : `the oplog of backup ${name} continues after ${formatMoment(period.from)}, but ${WRONG_CLOCK}; restore to that time, take a new backup, or wait until ${formatMoment(period.to)}`;
 }
 
-/** Why a restore of the latest data must wait for an upload, and how to restore without it. */
-export function pendingUploadOf({ name, status }: Pick<Candidate, 'name' | 'status'>): {
-  cause: string;
-  fix: string;
-} {
-  const { source, storage, latest } = status;
-  return {
-    cause: `the latest writes to ${source?.name} have not reached BackupStorage ${storage}`,
-    fix: `to restore without them, specify ${latest ? `the oplog position ${latest.position}` : `the backup ${name}`}`,
-  };
-}
-
 /** Why the backup that reaches furthest is no default: its database has continued with other data. Null if it is one. */
 export const replacedDataProblem = ({ name, status }: Candidate): string | null =>
   ['Restored', 'OtherData', 'Forked'].includes(status.rangeEndCode ?? '')

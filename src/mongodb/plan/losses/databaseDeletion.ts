@@ -1,0 +1,69 @@
+/** What the deletion of a database loses. It is for the volumes, and not for writes that a recovery window should have. */
+import type { Loss } from '../../../base/lossKinds.ts';
+import { formatList } from '../../../base/units.ts';
+import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
+import { windowOf } from '../../../model/kinds/recoveryWindow.ts';
+import { isWatched } from '../../../model/kinds/watch.ts';
+import type { State } from '../core/types.ts';
+import { backupState } from '../protection/backup/state.ts';
+import { fileLosses } from './backupDeletion.ts';
+import {
+  archiveFailureOf,
+  backupConditionOf,
+  type Database,
+  type ListedBackup,
+  mayHaveWrites,
+} from './objects.ts';
+
+export interface DatabaseDeletion {
+  readonly database: Database;
+  readonly state: State;
+  /** The Backups of its namespace, and those among them that are deleted with it. */
+  readonly all: readonly ListedBackup[];
+  readonly deleted: readonly ListedBackup[];
+  /** The restores that can still be undone. */
+  readonly undoable: readonly string[];
+}
+
+export function databaseDeletionLosses(deletion: DatabaseDeletion): readonly Loss[] {
+  const { database, undoable } = deletion;
+  if (isWatched(database)) return [];
+  const name = `${database.metadata.namespace}/${database.metadata.name}`;
+  const backups = fileLosses({ ...deletion, keepsFiles: false });
+  // The owner's members keep the data.
+  if (isBackupsOnlySpec(database.spec))
+    return [
+      { kind: 'protection', description: `all further backups of ${name}`, intended: true },
+      ...backups,
+    ];
+  const undo = `the data for an undo of restore ${formatList(undoable)}`;
+  return [
+    { kind: 'data', description: `the volumes of ${name} with all their data`, intended: true },
+    ...(undoable.length > 0 ? [{ kind: 'undo', description: undo, intended: true } as const] : []),
+    ...unarchivedWrites(deletion),
+    ...backups,
+  ];
+}
+
+function unarchivedWrites({ database, state }: DatabaseDeletion): readonly Loss[] {
+  const { metadata, spec, status } = database;
+  if (windowOf(spec) === undefined || !mayHaveWrites(database, state)) return [];
+  // A deletion that has begun makes the last upload by itself.
+  if (metadata.deletionTimestamp && !backupState(state).archive?.holdsDeletion) return [];
+  const { restorable = [], archive, pitr, latestPosition } = status?.backup ?? {};
+  const last = restorable.at(-1);
+  const failure = archiveFailureOf(database);
+  const runs = pitr === (status?.phase === 'Suspended' ? 'Starting' : 'Running');
+  const follows = failure === undefined && (runs || archive?.previousStorage !== undefined);
+  const isOpen = latestPosition !== undefined || (last !== undefined && last.endReason === undefined);
+  if (follows && isOpen && !metadata.deletionTimestamp) return [];
+  const cause = failure ?? backupConditionOf(database)?.message;
+  return [
+    {
+      kind: 'writes',
+      description: `the writes to ${metadata.name}${last ? ` after ${last.to}` : ''}, which cannot be restored${cause ? `: ${cause}` : ' yet'}`,
+      intended: false,
+      remedy: 'wait until BackupReady is True and the status has a restorable range',
+    },
+  ];
+}
