@@ -17,7 +17,7 @@ const COMMANDS: Readonly<Record<string, string | null>> = {
   deleteStateSchedule: 'state schedule',
   importBackups: 'backup import',
   recoverDatabase: 'restore recover',
-  archiveLatestWrites: 'restore clone',
+  archiveLatestWrites: null,
   apply: 'apply',
   completeMaintenance: null,
   withdrawMaintenance: null,

@@ -106,7 +106,6 @@ const SAMPLES: Loose = {
   recoveryWindow: '7d',
   archiveInterval: '1m',
   expireAfter: '1d',
-  acceptLoss: ['protection'],
   pointInTime: '2020-01-01T00:00:00Z',
   oplogPosition: '1577836800:1',
   seeds: 'db2:27017',
@@ -130,6 +129,7 @@ function leavesOf(schema: Schema, path: Path = []): readonly { path: Path; schem
 
 function otherValue(schema: Schema, name: string, value: unknown): unknown {
   if (name in SAMPLES) return SAMPLES[name];
+  if (schema.safeParse('way-back').success && !schema.safeParse('other').success) return 'protection';
   if (schema instanceof z.ZodBoolean) return value !== true;
   if (schema instanceof z.ZodNumber || typeof value === 'number') return Number(value ?? 0) + 2;
   if (schema instanceof z.ZodRecord) return { other: 'value' };
@@ -358,17 +358,6 @@ const task = (scope: Loose): Loose => ({ groups: [{ actions: [{ scope }] }] });
 
 const SHARDS_ONLY = ['maintenance.maxParallelShards'];
 const REPLICA_SET = database({ type: 'ReplicaSet', members: 3 }, SHARDS_ONLY);
-
-/** A store whose every object is the backup of a database that required client certificates. */
-const WITH_CLIENT_CERTIFICATES = {
-  store: {
-    get: async () => ({
-      metadata: {},
-      spec: {},
-      status: { source: { uid: 'lost', replicaSets: [], protection: { clientCertificates: true } } },
-    }),
-  },
-};
 
 const SUBJECTS: readonly Subject[] = [
   database({ type: 'Standalone' }, SHARDS_ONLY),

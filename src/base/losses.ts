@@ -6,8 +6,6 @@ import type { Loss, LossKind } from './lossKinds.ts';
 const SPELLINGS = {
   /** `spec.backup.confirmRetention`, and `deleteBackups=true` in a change. */
   confirmRetention: ['backups', 'restorable-times'],
-  /** `--delete-backups` in a deletion. Without the backups, no upload could save a write. */
-  deleteBackups: ['writes'],
   /** The deletion of a Restore with `--yes`, `discardUndo=true` or the annotation `belay.dev/delete-files`. */
   discardUndo: ['undo'],
   allowLessProtection: ['protection'],

@@ -333,11 +333,11 @@ test('deleting data needs a confirmation', async () => {
   expect(nobody).toEqual({
     code: 2,
     out: '',
-    err: 'error Usage: deleting MongoDB default/orders destroys its data\nfix: add --yes, or --keep-volumes to keep data and credentials\n',
+    err: 'error Usage: this permanently loses the volumes of default/orders with all their data\nfix: add --yes, or --keep-volumes to keep data and credentials\n',
   });
   const asked: string[] = [];
   const no = await cli.belay(['delete', 'mongodb', 'orders'], { ask: async (q) => asked.push(q) === 0 });
-  expect(no).toMatchObject({ code: 1, err: 'nothing was deleted\n' });
+  expect(no).toMatchObject({ code: 1, err: 'nothing was changed\n' });
   expect(asked).toEqual(['Delete MongoDB default/orders with all data? This cannot be undone.']);
   expect((await cli.belay(['get', 'mongodb', '-o', 'name'])).out).toBe('mongodb/orders\n');
   const yes = await deleted(['mongodb/orders'], { ask: async () => true });

@@ -7,6 +7,8 @@ const WEB = new URL('../../src/web/', import.meta.url);
 export const CONSOLE_SOURCE: ReadonlyMap<string, string> = new Map(
   readdirSync(WEB, { recursive: true, encoding: 'utf8' })
     .filter((file) => /(?<!\.test)\.tsx?$/.test(file))
+    // The console shares this client with the command line.
+    .concat('../api/latestTarget.ts')
     .map((file) => [file, readFileSync(new URL(file, WEB), 'utf8')]),
 );
 
@@ -22,6 +24,9 @@ const METHODS: Readonly<Record<string, string>> = { create: 'POST', patch: 'PATC
 export const changingRoutes = (): readonly string[] => [
   ...new Set([
     ...matches(/'((?:POST|PUT|PATCH|DELETE) [^']+)'/g).map(([, route = '']) => route),
+    ...matches(/<DeletionDialog[^>]+plural="(\w+)"/g).map(
+      ([, plural]) => `DELETE namespaces/{ns}/${plural}/{name}`,
+    ),
     ...matches(/\b(create|patch|delete)Object\(([^,]+)/g).flatMap(([, verb = '', plurals]) =>
       quoted(plurals)
         .filter((plural) => /^[a-z]+$/.test(plural))

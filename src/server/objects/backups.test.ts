@@ -151,7 +151,7 @@ test('no option deletes a protected database', async () => {
   await database('orders', { deletionProtection: true });
   for (const query of ['', '?keepBackups=true', '?deleteBackups=true', '?keepVolumes=true'])
     expect((await api.call('DELETE', ORDERS + query)).text).toContain('is protected from deletion');
-  await database('orders');
+  await database('orders', { deletionProtection: false });
   expect((await api.call('DELETE', `${ORDERS}?keepBackups=true&deleteBackups=true`)).status).toBe(400);
   expect((await api.call('DELETE', ORDERS)).status).toBe(202);
 });
@@ -170,6 +170,7 @@ test.each([
   async ({ deleted, phase = 'Ready', ...backup }) => {
     const key = { kind: 'MongoDB', namespace: 'default' };
     await database('model', { backup: { ...POLICY, recoveryWindow: '1d' } });
+    await api.control.engine.close();
     const { spec } = (await api.store.get({ ...key, name: 'model' }))!;
     await api.store.create({
       ...key,
@@ -181,7 +182,8 @@ test.each([
     expect((await api.call('DELETE', ORDERS)).text).toContain(
       deleted ? 'belay.dev/keep-backups' : 'cannot be restored',
     );
-    expect((await api.call('DELETE', `${ORDERS}?keepBackups=true`)).status).toBe(202);
+    expect((await api.call('DELETE', `${ORDERS}?keepBackups=true`)).status).toBe(deleted ? 202 : 409);
+    expect((await api.call('DELETE', `${ORDERS}?acceptLoss=writes`)).text).not.toContain('await-archive');
     expect((await api.call('DELETE', ORDERS)).status).toBe(202);
   },
 );
@@ -212,16 +214,20 @@ test("a deleted database's snapshot is needed by the database that continues fro
   const source = { uid: 'deleted', name: 'orders', type: 'ReplicaSet', replicaSets: [] };
   await storeBackup({ ...rangeOf('a', 'old', 1, 2), source });
   await storeBackup({ ...rangeOf('c', 'new', 3, 9), continues: { snapshot: 'a' } }, 'continuation');
-  expect((await api.call('DELETE', `${BASE}/backups/b`)).text).toContain('is the last snapshot');
+  expect((await api.call('DELETE', `${BASE}/backups/b`)).text).toContain('is the last snapshot that');
   await storeBackup(rangeOf('d', 'new', 4, 9), 'next');
   const { spec } = (await api.call('GET', ORDERS)).body;
   const clone = { kind: 'MongoDB', namespace: 'default', name: 'clone' };
   await api.store.create({ ...clone, spec: { ...spec, dataSource: { backup: 'continuation' } } });
   expect((await api.call('DELETE', `${BASE}/backups/b`)).text).toContain('needs backup continuation');
   await api.store.update(clone, { delete: true });
-  expect(String((await api.call('DELETE', `${BASE}/backups/b`)).headers['warning'])).toContain(
-    `loses the restorable time from ${hour(1)} to ${hour(2)}, ${hour(3)} to ${hour(4)}`,
-  );
+  expect((await api.call('DELETE', `${BASE}/backups/b`)).body.losses).toMatchObject([
+    { kind: 'backups', refused: false },
+    { kind: 'restorable-times', refused: true, backups: ['continuation'] },
+  ]);
+  expect(
+    String((await api.call('DELETE', `${BASE}/backups/b?acceptLoss=restorable-times`)).headers['warning']),
+  ).toContain(`loses the restorable time from ${hour(1)} to ${hour(2)}, ${hour(3)} to ${hour(4)}`);
 });
 
 test('a safety backup stays while its restore can be undone', async () => {

@@ -90,6 +90,7 @@ export const retentionAmong = (losses: readonly Loss[]): string | undefined =>
 export interface Deletion extends Consent {
   readonly keepVolumes: boolean;
   readonly keepBackups?: boolean;
+  readonly deleteBackups?: boolean;
 }
 
 async function deletionRequest(
@@ -118,7 +119,7 @@ async function deletionRequest(
   const undoable = (await listAll(store, 'Restore', { namespace }))
     .filter((restore) => databaseKeyOf(restore).name === name && canUndo(restore))
     .map(({ metadata }) => metadata.name);
-  const deleted = deleteBackups ? all.filter((backup) => isBackupOf(backup, object)) : [];
+  const deleted = deleteBackups ? all.filter((backup) => isBackupOf(backup, object)) : undefined;
   const state = await stateOf(deps, desiredFrom(object));
   return { type: 'DeleteDatabase', database: object, state, all, deleted, undoable };
 }

@@ -84,7 +84,7 @@ test('just after a restore, the command line waits for the continuation', async 
   await changeBackup({ continuous: true, rangeEndCode: 'Restored' });
   const sleep = () => changeBackup({ rangeEndCode: undefined });
   const ran = await cli.belay('restore clone orders typed --no-wait'.split(' '), { sleep });
-  expect(ran).toMatchObject({ code: 0, err: expect.stringContaining('waiting until the current data') });
+  expect(ran).toMatchObject({ code: 0, err: expect.stringContaining('waiting: the current data') });
 });
 
 test("the default waits for a deleted database's last writes", async () => {

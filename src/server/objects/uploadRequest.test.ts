@@ -70,13 +70,21 @@ test.each([
   expect(await restore(conditions)).toEqual({ until });
 });
 
+const ENDED = backupAt('20:1', { rangeEndReason: 'the oplog has a gap' });
+
 test.each([
-  ['the archive has every write', { until: { a: null, b: null } }],
-  ['the hosts are disconnected', { connected: false }],
-  ['the uploads of one replica set fail', { archive: { state: 'standby', error: 'refused' } }],
-  ['one replica set has no uploader', { archive: { state: 'standby' }, writablePrimary: false }],
-  ['the range has ended', { first: backupAt('20:1', { rangeEndReason: 'it was restored' }) }],
-  ['another database has the name', { uid: 'other' }],
-])('the archived writes are restored if %s', async (_, conditions) => {
-  expect(await restore(conditions)).toBe('20:1');
+  ['the archive has every write', { until: { a: null, b: null } }, '20:1'],
+  ['another database has the name', { uid: 'other' }, '20:1'],
+  ['the uploads of one replica set fail', { archive: { state: 'standby', error: 'refused' } }, 'unarchived'],
+  [
+    'uploads fail, but nothing was written',
+    { archive: { state: 'standby', error: 'refused' }, until: { a: null, b: null } },
+    '20:1',
+  ],
+  ['the range has ended', { first: ENDED }, 'unarchived'],
+  ['the hosts are disconnected', { connected: false }, 'unknown'],
+  ['the hosts are declared lost', { connected: false, lost: true }, 'stopped'],
+  ['one replica set has no primary', { archive: { state: 'standby' }, writablePrimary: false }, 'unknown'],
+])('nothing is awaited if %s', async (_, conditions, expected) => {
+  expect(await restore(conditions)).toBe(expected);
 });

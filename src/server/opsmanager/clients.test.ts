@@ -85,7 +85,10 @@ test('a PUT without the belay section keeps it, and a PUT with one replaces it',
   await om.until(id);
   await om.call('PUT', url, config());
   expect((await om.call('GET', settings)).statusName).toBe('STARTED');
-  await om.edit(id, (c) => set(c, { belay: {} }));
+  const refusal = JSON.stringify(await om.send('PUT', url, { ...config(), belay: {} }));
+  expect(refusal).toContain('add protection to the list spec.acceptLoss');
+  expect(refusal).toContain('"kind":"protection"');
+  await om.edit(id, (c) => set(c, { belay: { spec: { acceptLoss: ['protection'] } } }));
   expect((await om.call('GET', settings)).statusName).toBe('INACTIVE');
 });
 
@@ -107,7 +110,7 @@ test('a protected database is removed only after a request that ends the protect
   });
   for (const body of [removed, { belay: { deleteData: true } }])
     expect(JSON.stringify(await om.send('PUT', url, body))).toContain('is protected from deletion');
-  await om.call('PUT', url, { ...config(), belay: {} });
+  await om.call('PUT', url, { ...config(), belay: { spec: { deletionProtection: false } } });
   await om.call('PUT', url, { belay: { deleteData: true } });
   await om.until(id, ({ belay }) => belay.ready);
   expect((await rest('GET', '/namespaces/guarded/mongodb')).items).toEqual([]);

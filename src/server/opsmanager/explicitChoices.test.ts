@@ -92,6 +92,6 @@ test('an automation config or a snapshot schedule with a shorter window needs co
   const refusal = await patch().then(() => '', String);
   await patch({ confirmRetention: /confirmRetention to \W+([\w,=]+)/.exec(refusal)?.[1] ?? 'no refusal' });
   await applied(id);
-  expect(refusal).toContain('permanently deletes');
+  expect(refusal).toContain('this loses');
   expect((await specOf(namespace)).backup.recoveryWindow).toBe('24h');
 });

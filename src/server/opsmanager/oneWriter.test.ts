@@ -129,7 +129,7 @@ const REFUSED: readonly Refusal[] = [
 const ALLOWED: Readonly<Record<string, string>> = {
   'status.otherObjects of the MongoDB': 'createOperation createRestore createMongoDBUser',
   'status.backup and status.drills of the MongoDB, and status.contents of the BackupStorage':
-    'createBackup importBackups createRestoreDrill archiveLatestWrites',
+    'createBackup importBackups createRestoreDrill archiveLatestWrites chooseRestoreTarget',
   "the status of the object's resource":
     'cancelBackup deleteBackup deleteRestore deleteRestoreDrill cancelOperation deleteOperation',
   'refused while it is used, and otherwise published again from its resource': 'deleteBackupStorage',

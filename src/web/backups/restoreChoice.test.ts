@@ -16,10 +16,11 @@ const databaseWith = (spec: object): MongoDB =>
     spec: admitted({ type: 'ReplicaSet', members: 1, ...spec }),
   }) as MongoDB;
 
-test('the form begins with the latest saved write', () => {
+test('the form begins with the latest write, and leaves its target to the control plane', () => {
   const { moment } = answersIn({ search: '', hash: '' });
-  expect(sourceOf(databaseWith({}), [point], moment)).toMatchObject({
-    value: { backup: { name: 'base' }, target: { oplogPosition: '3600:7' } },
+  expect(sourceOf(databaseWith({}), [point], moment)).toEqual({
+    ok: true,
+    value: { at: 3_600_000, position: '3601:0', text: expect.stringContaining('latest writes') },
   });
 });
 

@@ -81,6 +81,9 @@ test("the running database stays restorable without an earlier database's contin
   await db.withClient((client) => client.db('shop').collection('padding').insertMany(padding));
   const continuations: string[] = [];
   for (const id of [100, 101]) {
+    await new Backups(db).untilArchived(
+      ({ pitr, latestPosition }) => pitr === 'Running' && Boolean(latestPosition),
+    );
     await run('delete mongodb shop --yes');
     await run('restore recover shop --storage disk');
     await stack.run('wait', 'mongodbusers', 'shop-app', '--for', 'Ready');
@@ -93,7 +96,6 @@ test("the running database stays restorable without an earlier database's contin
       );
       return added !== undefined && continuations.push(added.metadata.name) > 0;
     }, 'a continuation');
-    await new Backups(db).untilArchived();
   }
   await run(`backup delete ${continuations[0]} --yes`);
   // This lists the storage again.

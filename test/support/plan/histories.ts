@@ -28,6 +28,7 @@ import { withNewHistory } from '../../../src/mongodb/plan/protection/backup/cata
 import { timeText } from '../../../src/mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import { expiredBackups } from '../../../src/mongodb/plan/protection/backup/catalog/retention.ts';
 import { backupName } from '../../../src/mongodb/plan/protection/backup/catalog/schedules.ts';
+import { selectBackup } from '../../../src/mongodb/plan/protection/backup/catalog/selection.ts';
 import { DAILY_SCHEDULE } from '../../../src/mongodb/plan/protection/backup/desired.ts';
 import { withBackup } from '../../../src/mongodb/plan/protection/backup/state.ts';
 import { backupStatuses } from '../../../src/mongodb/plan/protection/backup/status.ts';
@@ -66,7 +67,7 @@ export class Histories {
   /** For a second after each archived write, the data at that time. */
   readonly truth = new Map<Millis, Data>();
   data: Data = [];
-  readonly #window: Millis;
+  window: Millis;
   readonly #backups = new Map<string, BackupObject>();
   #onChange: (change: object) => void = () => {};
   #uid = '';
@@ -77,7 +78,7 @@ export class Histories {
   #checks: ReturnType<typeof compareWithListing> = { missing: [], findings: [] };
 
   constructor(window: Millis) {
-    this.#window = window;
+    this.window = window;
     this.#create();
   }
 
@@ -157,7 +158,7 @@ export class Histories {
 
   get input(): PlannerInput {
     const { now } = this;
-    const continuous = { window: this.#window, interval: SECOND };
+    const continuous = { window: this.window, interval: SECOND };
     const desired = { ...scene.desired, uid: this.#uid, backup: { ...scene.desired.backup!, continuous } };
     const backups = this.ownBackups.map(({ metadata: { uid, name, deletionTimestamp }, spec, status }) => ({
       ...{ uid, name, spec, status: status ?? {}, deleting: deletionTimestamp !== null },
@@ -174,7 +175,7 @@ export class Histories {
 
   #create(): void {
     this.#uid = hash('md5', String(this.now));
-    const archive = { window: this.#window, pruned: { main: { before: 0, done: true } } };
+    const archive = { window: this.window, pruned: { main: { before: 0, done: true } } };
     this.#state = withBackup(
       { ...scene.state, backupPrefix: `default/${SET}-${this.#uid.slice(0, 8)}` },
       { archive },
@@ -305,6 +306,23 @@ export class Histories {
     const change = await backupDeletion(this.#deps as never, backup, deletion);
     refuseLosses(await deletionLosses(this.#deps as never, backup, deletion));
     await this.#store.update({ kind: 'Backup', name: backup.metadata.name }, change);
+  }
+
+  /** Carries out a deletion that has been accepted. */
+  async remove(name: string, { keepsFiles = false } = {}): Promise<void> {
+    await this.#store.update({ kind: 'Backup', name }, keepsFiles ? { finalizers: [] } : {});
+  }
+
+  /** The times that a restore accepts, each with the backup that it chooses. */
+  get offered(): readonly { readonly time: Millis; readonly backup: BackupObject }[] {
+    const candidates = this.backups.map(({ metadata, status }) => ({
+      name: metadata.name,
+      status: status ?? {},
+    }));
+    return [...this.truth.keys()].flatMap((time) => {
+      const chosen = selectBackup(candidates, { database: SET, time });
+      return chosen.ok ? { time, backup: this.#backups.get(chosen.value.name)! } : [];
+    });
   }
 
   async #check(): Promise<void> {

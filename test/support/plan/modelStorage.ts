@@ -6,6 +6,7 @@ import { storedArchive } from '../../../src/backup/archive/method.ts';
 import type { StoredFile } from '../../../src/backup/storage/files.ts';
 import { withCheckedContinuations } from '../../../src/backup/stored/continuations.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
+import { endFields, knownEnd } from '../../../src/model/kinds/rangeEnd.ts';
 import { snapshotBackup } from '../../../src/protocol/backupInfo.ts';
 import type { OpTime } from '../../../src/protocol/oplogRanges.ts';
 import type { SnapshotMetadata } from '../../../src/protocol/snapshot.ts';
@@ -71,8 +72,18 @@ export class ModelStorage {
       if (own !== path && posix.dirname(own) !== path) continue;
       const backups = [...snapshots.values()].map(({ metadata }) => snapshotBackup(metadata));
       const directory = { matching: () => filesOf(segments), fork: null };
-      const { highestTerm: _, ...ranges } = await storedArchive.ranges(directory as never, backups);
-      found.push({ prefix: posix.relative(path, own), backups, ranges: [], ...ranges });
+      const { archiveRanges } = await storedArchive.ranges(directory as never, backups);
+      // Only a restore interrupts an archive here.
+      const explained = Object.entries(archiveRanges ?? {}).map(([set, ranges]) => [
+        set,
+        ranges.map((range) => ({ ...range, ...(range.endCode && endFields(knownEnd('Restored'))) })),
+      ]);
+      found.push({
+        prefix: posix.relative(path, own),
+        backups,
+        ranges: [],
+        archiveRanges: Object.fromEntries(explained),
+      });
     }
     return found;
   }

@@ -432,6 +432,7 @@ spec:
                 maintenance: {description: Maintenance windows and downtime policy., x-kubernetes-preserve-unknown-fields: true}
                 timing: {description: "Timeouts, limits and intervals. Changing them restarts no member.", x-kubernetes-preserve-unknown-fields: true}
                 deletionProtection: {description: Refuse the deletion of the database while this is true., x-kubernetes-preserve-unknown-fields: true}
+                acceptLoss: {description: "Kinds of loss to accept, such as [protection]. An entry counts only in the change that adds it, so it can stay. The refusal of a change gives the value.", x-kubernetes-preserve-unknown-fields: true}
                 paused: {description: Pause reconciliation. Belay makes no changes to the cluster while this is true., x-kubernetes-preserve-unknown-fields: true}
                 suspend: {description: Stop all members and keep their volumes and credentials., x-kubernetes-preserve-unknown-fields: true}
                 initialSync: {description: "How a new or resynced member gets its data. Snapshot: from the newest usable snapshot. Auto: the same, if that has at least 1 GiB. Logical: by MongoDB's initial sync, which is also the fallback. Defaults to Auto with spec.backup.recoveryWindow, and otherwise to Logical.", x-kubernetes-preserve-unknown-fields: true}

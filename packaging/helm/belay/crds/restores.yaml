@@ -43,6 +43,10 @@ spec:
                 pauseExpiry: {description: "Keep the TTL monitor off, so that TTL indexes delete no restored documents until a ResumeExpiry operation.", type: boolean}
                 fallback: {description: "Set to false to read only the backup's own storage. By default, a restore turns to another storage that has the same data if the first one fails.", type: boolean}
                 allowLessProtection: {description: "Accept a weaker TLS mode than the backup's database had, the lack of its client certificates, or public access that it did not allow.", type: boolean}
+                acceptLoss:
+                  description: Kinds of loss to accept, such as [protection]. An entry counts only in the change that adds it, so it can stay. The refusal of a change gives the value.
+                  type: array
+                  items: {type: string, pattern: "^(data|writes|restorable-times|backups|undo|way-back|protection)(\\/[a-z0-9-]+)?$"}
                 keepFor: {description: How long the previous data is kept after the restore. Defaults to 24h., type: string}
                 startWithin: {description: The restore fails if it has not started after this time. Defaults to 30m., type: string}
                 backupNamespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}

@@ -9,9 +9,15 @@ import {
 import { drillInput } from '../../../../test/support/plan/drills.ts';
 import { SECOND } from '../../../base/units.ts';
 import { podHostName } from '../../../channel/dedicatedHosts.ts';
+import { keyOf } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { BACKUP_FINALIZER } from '../../../mongodb/effects/core/names.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../../mongodb/plan/protection/backup/desired.ts';
+
+/** A database without a recovery window does not promise them. */
+const WITHOUT_LATER_WRITES = expect.stringMatching(
+  /^warning: this loses any writes to orders after \S+ because no backup has them\n$/,
+);
 
 let cli: CliRig;
 const run = (line: string, options?: RunOptions): Promise<Ran> => cli.belay(line.split(' '), options);
@@ -101,7 +107,10 @@ test.each([
   await addBackup('newer', time);
   await run('restore create orders --time latest --name last --yes --no-wait');
   expect((await stored('Restore', 'last'))?.spec).toMatchObject(expected);
-  expect(await run('restore clone orders copy --time latest --no-wait')).toMatchObject({ code: 0, err: '' });
+  expect(await run('restore clone orders copy --time latest --no-wait')).toMatchObject({
+    code: 0,
+    err: WITHOUT_LATER_WRITES,
+  });
   expect((await stored('MongoDB', 'copy'))?.spec.dataSource).toEqual({ ...expected, pauseExpiry: false });
   expect((await run('restore clone orders early --backup good --no-wait')).err).toContain(
     `clone with --backup ${expected.backup} --time latest`,
@@ -109,83 +118,54 @@ test.each([
 });
 
 test("--time latest waits for a deleted database's last writes, and names a way without them", async () => {
-  const good = await stored('Backup', 'good');
-  let sent: unknown;
-  const runWith = (pendingReads: number): Promise<Ran> => {
-    let reads = 0;
-    const backup = () => {
-      const lastWritesPending = ++reads <= pendingReads;
-      const latest = { position: lastWritesPending ? '3600:1' : '3602:7', time: '1970-01-01T01:00:00Z' };
-      return { ...good, status: { ...good?.status, latest, lastWritesPending } };
-    };
-    return cli.belay('restore clone orders copy --time latest --no-wait'.split(' '), {
-      fetch: async (url, init) => {
-        if (String(url).endsWith('/latest-writes')) return Response.json({ backup: backup(), done: true });
-        if (String(url).endsWith('/backups/good')) return Response.json(backup());
-        if (init?.method === 'POST') sent = init.body;
-        return fetch(url, init);
-      },
-      sleep: async () => {},
-    });
+  const good = (await stored('Backup', 'good'))!;
+  const setEnd = (position: string, lastWritesPending: boolean) => {
+    const value = { ...good.status, latest: { position, time: '1970-01-01T01:00:00Z' }, lastWritesPending };
+    return cli.api.store.commit({ status: [{ key: keyOf(good), uid: good.metadata.uid, value }] });
   };
-  expect(await runWith(1_000)).toMatchObject({ code: 4, err: expect.stringContaining('--position 3600:1') });
-  await runWith(3);
-  expect(JSON.parse(`${sent}`).spec.dataSource).toEqual({
-    backup: 'good',
-    oplogPosition: '3602:7',
-    pauseExpiry: false,
+  const line = 'restore create orders --time latest --plan';
+  await setEnd('3600:1', true);
+  expect(await run(line, { sleep: async () => {} })).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('position 3600:1'),
   });
+  let sent = '';
+  await run(line, {
+    sleep: async () => void (await setEnd('3602:7', false)),
+    fetch: (url, init) => {
+      sent = String(init?.body);
+      return fetch(url, init);
+    },
+  });
+  expect(JSON.parse(sent).spec).toMatchObject({ backup: 'good', oplogPosition: '3602:7' });
 });
 
 test('a clone waits for an upload as long as it makes progress, and for no later write', async () => {
-  const good = await stored('Backup', 'good');
   const clone = (name: string, positionAt: (request: number) => number): Promise<Ran> => {
     let requests = 0;
-    return cli.belay(`restore clone orders ${name} --time latest --no-wait`.split(' '), {
+    return run(`restore clone orders ${name} --time latest --no-wait`, {
+      sleep: async () => {},
       fetch: async (url, init) => {
-        if (!String(url).includes('/latest-writes')) return fetch(url, init);
-        expect(new URL(String(url)).searchParams.get('until')).toBe(requests === 0 ? null : '3600:50');
+        if (!String(url).includes('/restore-targets')) return fetch(url, init);
+        expect(JSON.parse(String(init?.body)).until).toBe(requests === 0 ? undefined : '3600:50');
         const increment = positionAt(++requests);
-        const latest = { position: `3600:${increment}`, time: '1970-01-01T01:00:00Z' };
-        const backup = { ...good, status: { ...good?.status, latest } };
-        return Response.json(
-          increment > 50 ? { backup: good, done: true } : { backup, done: false, until: '3600:50' },
-        );
+        const waiting = {
+          message: 'late',
+          fix: 'accept it',
+          attempts: 8,
+          until: '3600:50',
+          progress: `3600:${increment}`,
+        };
+        return increment > 50 ? fetch(url, init) : Response.json({ waiting });
       },
     });
   };
   expect(await clone('slow', (request) => Math.ceil(request / 7))).toMatchObject({ code: 0 });
   expect(await clone('stuck', (request) => Math.min(request, 9))).toMatchObject({
     code: 4,
-    err: expect.stringMatching(/no progress for 2 min.*position 3600:9/s),
+    err: expect.stringMatching(/no progress.*accept it/s),
   });
 });
-
-test.each([
-  [
-    'Running',
-    'the database was restored',
-    /may differ from the current data of orders: the database was restored/,
-  ],
-  ['Starting', undefined, /may differ .* cannot be restored/],
-  ['Running', undefined, /^$/],
-])(
-  'a clone of the latest time, with an archive that is %s and the end reason %s',
-  async (pitr, endReason, warning) => {
-    const orders = (await stored('MongoDB', 'orders'))!;
-    const restorable = [{ from: '1970-01-01T00:00:00Z', to: '1970-01-01T01:00:00Z', endReason }];
-    const database = {
-      ...orders,
-      spec: { ...orders.spec, backup: { enabled: true, storage: 'main', recoveryWindow: '7d' } },
-      status: { backup: { pitr, restorable } },
-    };
-    const ran = await run('restore clone orders copy --time latest --no-wait', {
-      fetch: async (url, init) =>
-        String(url).endsWith('/orders') ? Response.json(database) : fetch(url, init),
-    });
-    expect(ran).toMatchObject({ code: 0, err: expect.stringMatching(warning) });
-  },
-);
 
 test.each([
   ['default/lost-0123abcd', 'created from backup'],
@@ -215,17 +195,18 @@ test('a change that deletes backups needs a confirmation, also in a script', asy
   for (const backup of (await cli.api.store.list({ kind: 'Backup' })).items)
     cli.api.control.engine.informer.upsert(backup);
   expect((await run('apply -f -', { ...keeping(14), ...answers(false) })).code).toBe(0);
-  const loss = expect.stringContaining('permanently deletes 1 backup (monday)');
+  const loss = expect.stringContaining('1 backup (monday)');
   expect((await run('apply -f -', { ...keeping(1), ...answers(false) })).code).toBe(1);
   expect(await run('plan -q -f -', keeping(1))).toMatchObject({ out: loss });
-  expect(await run('apply -f -', keeping(1))).toMatchObject({ code: 2, err: loss });
+  expect(await run('apply -f -', keeping(1))).toMatchObject({ code: 4, err: loss });
+  expect(await run('apply -y -f -', keeping(1))).toMatchObject({ code: 4, err: loss });
   expect((await run('apply -f -', keeping(7))).err).toContain('all but the newest 7 backups');
   const env = { BELAY_EDITOR: "sed -i 's/keep: 14/keep: 1/'" };
   expect(await run('edit mongodb orders', { env })).toMatchObject({ code: 4, err: loss });
   const patch = (keep: number, fields = {}) => ({
     spec: { backup: { schedules: [{ name: 'daily', cron: '@daily', type: 'logical', keep }], ...fields } },
   });
-  expect((await run(`patch mongodb orders -p ${JSON.stringify(patch(1))}`)).code).toBe(2);
+  expect((await run(`patch mongodb orders -p ${JSON.stringify(patch(1))}`)).code).toBe(4);
   const send = (body: object, query = '') =>
     cli.api.call('PATCH', `/api/v1/namespaces/default/mongodb/orders${query}`, {
       body,
@@ -235,12 +216,18 @@ test('a change that deletes backups needs a confirmation, also in a script', asy
   expect((await send(patch(9, { confirmRetention: '14d,daily=9' }))).status).toBe(200);
   expect((await send(patch(8))).status).toBe(422);
   expect((await send(patch(8), '?deleteBackups=true')).status).toBe(200);
-  expect((await run(`patch mongodb orders -y -p ${JSON.stringify(patch(7))}`)).code).toBe(0);
+  expect((await run(`patch mongodb orders --accept-loss backups -p ${JSON.stringify(patch(7))}`)).code).toBe(
+    0,
+  );
   expect((await run('apply -f -', { ...keeping(6), ...answers(true) })).code).toBe(0);
   expect(
-    (await run('edit mongodb orders -y', { env: { BELAY_EDITOR: "sed -i 's/keep: 6/keep: 5/'" } })).code,
+    (
+      await run('edit mongodb orders --accept-loss backups', {
+        env: { BELAY_EDITOR: "sed -i 's/keep: 6/keep: 5/'" },
+      })
+    ).code,
   ).toBe(0);
-  expect(await run('apply -y -f -', keeping(1))).toMatchObject({ code: 0, err: loss });
+  expect(await run('apply --accept-loss backups -f -', keeping(1))).toMatchObject({ code: 0, err: loss });
 });
 
 test.each([
@@ -263,7 +250,7 @@ test('deleting a Restore that can still be undone needs a confirmation', async (
   });
   expect((await cli.api.call('DELETE', '/api/v1/namespaces/default/restores/rewind')).status).toBe(409);
   expect(await run('delete restore rewind')).toMatchObject({
-    code: 2,
+    code: 4,
     err: expect.stringContaining('--yes'),
   });
   expect((await run('delete restore rewind --yes')).code).toBe(0);
@@ -335,7 +322,7 @@ test('a clone of a database in pods is refused unless a host has joined', async 
   await cli.api.store.create({ kind: 'Host', namespace: 'default', name: 'db1', spec: {} });
   expect(await run('restore clone orders copy --backup pods --time latest --no-wait')).toMatchObject({
     code: 0,
-    err: '',
+    err: WITHOUT_LATER_WRITES,
   });
 });
 

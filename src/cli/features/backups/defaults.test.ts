@@ -96,6 +96,8 @@ test('removing the window by a patch gives the default one, and never backups on
   await patch({ backup: { recoveryWindow: null } });
   expect(await windowOfShop()).toBe('14d');
   await patch({ backup: { recoveryWindow: null, schedules: [] } });
+  expect(await windowOfShop()).toBe('14d');
+  await patch({ backup: { recoveryWindow: null, schedules: [] }, acceptLoss: ['protection'] });
   expect(await windowOfShop()).toBeUndefined();
 });
 

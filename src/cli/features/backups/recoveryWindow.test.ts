@@ -125,6 +125,7 @@ test('deleting a snapshot names the lost time, and the last one stays with its p
   for (const name of ['day4', 'day2']) expect(await remove(name)).toMatchObject({ code: 0, err: '' });
   expect(await remove('day1')).toMatchObject(result(0, 'from 2026-01-01T00:00:00Z to 2026-01-03T00:00:00Z'));
   expect(await remove('day3')).toMatchObject(result(4, 'belay backup create orders'));
-  await apply(orders(NO_WINDOW));
+  const { spec, ...envelope } = orders(NO_WINDOW) as { spec: object };
+  await apply({ ...envelope, spec: { ...spec, acceptLoss: ['protection'] } });
   expect(await apply(PLAIN)).toMatchObject(result(4, 'to restore snapshots'));
 });

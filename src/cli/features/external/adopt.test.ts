@@ -93,7 +93,7 @@ test('the list and the deletion say that Belay only backs the replica set up', a
   expect(applied.code, applied.err).toBe(0);
   expect((await cli.belay(['get', 'mongodb'])).out).toMatch(/^shop .*, backups only {2}Not protected$/m);
   const unconfirmed = await cli.belay(['delete', 'mongodb', 'shop']);
-  expect(unconfirmed.err).toMatch(/removes its hidden member.*ends its backups/s);
+  expect(unconfirmed.err).toMatch(/removes its hidden member.*loses all further backups/s);
   expect(unconfirmed.err).not.toContain('destroys');
   expect((await cli.belay(['delete', 'mongodb', 'shop', '--yes', '--no-wait'])).code).toBe(0);
 });

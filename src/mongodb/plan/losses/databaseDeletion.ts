@@ -7,29 +7,24 @@ import { isWatched } from '../../../model/kinds/watch.ts';
 import type { State } from '../core/types.ts';
 import { backupState } from '../protection/backup/state.ts';
 import { fileLosses } from './backupDeletion.ts';
-import {
-  archiveFailureOf,
-  backupConditionOf,
-  type Database,
-  type ListedBackup,
-  mayHaveWrites,
-} from './objects.ts';
+import { archiveFailureOf, type Database, type ListedBackup, mayHaveWrites } from './objects.ts';
 
 export interface DatabaseDeletion {
   readonly database: Database;
   readonly state: State;
-  /** The Backups of its namespace, and those among them that are deleted with it. */
+  /** The Backups of its namespace. */
   readonly all: readonly ListedBackup[];
-  readonly deleted: readonly ListedBackup[];
+  /** Its own Backups, if the request deletes them too. */
+  readonly deleted?: readonly ListedBackup[] | undefined;
   /** The restores that can still be undone. */
   readonly undoable: readonly string[];
 }
 
 export function databaseDeletionLosses(deletion: DatabaseDeletion): readonly Loss[] {
-  const { database, undoable } = deletion;
+  const { database, all, deleted, undoable } = deletion;
   if (isWatched(database)) return [];
   const name = `${database.metadata.namespace}/${database.metadata.name}`;
-  const backups = fileLosses({ ...deletion, keepsFiles: false });
+  const backups = deleted ? fileLosses({ deleted, all, keepsFiles: false }) : [];
   // The owner's members keep the data.
   if (isBackupsOnlySpec(database.spec))
     return [
@@ -37,10 +32,11 @@ export function databaseDeletionLosses(deletion: DatabaseDeletion): readonly Los
       ...backups,
     ];
   const undo = `the data for an undo of restore ${formatList(undoable)}`;
+  const everyWrite: Loss = { kind: 'writes', description: `every write to ${name}`, intended: true };
   return [
     { kind: 'data', description: `the volumes of ${name} with all their data`, intended: true },
     ...(undoable.length > 0 ? [{ kind: 'undo', description: undo, intended: true } as const] : []),
-    ...unarchivedWrites(deletion),
+    ...(deleted ? [everyWrite] : unarchivedWrites(deletion)),
     ...backups,
   ];
 }
@@ -57,7 +53,9 @@ function unarchivedWrites({ database, state }: DatabaseDeletion): readonly Loss[
   const follows = failure === undefined && (runs || archive?.previousStorage !== undefined);
   const isOpen = latestPosition !== undefined || (last !== undefined && last.endReason === undefined);
   if (follows && isOpen && !metadata.deletionTimestamp) return [];
-  const cause = failure ?? backupConditionOf(database)?.message;
+  const cause =
+    failure ??
+    status?.conditions?.find(({ type, status }) => type === 'BackupReady' && status !== 'True')?.message;
   return [
     {
       kind: 'writes',

@@ -51,7 +51,14 @@ export function lossesOf(request: Request): readonly Loss[] {
       const { name, undoUntil } = request;
       const description = `the data that restore ${name} has replaced, which its undo needs`;
       return undoUntil
-        ? [{ kind: 'undo', description, intended: false, remedy: `wait until ${undoUntil}` }]
+        ? [
+            {
+              kind: 'undo',
+              description,
+              intended: false,
+              remedy: `wait until ${undoUntil}, or add --yes (discardUndo=true in the API)`,
+            },
+          ]
         : [];
     }
     case 'DeclareHostLost': {

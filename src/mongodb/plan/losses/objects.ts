@@ -28,14 +28,11 @@ export interface ListedBackup {
 
 /** False until a new database has started, and while it awaits the data that it begins with. */
 export const mayHaveWrites = ({ status }: Database, state: State): boolean =>
-  !awaitsClone(state) &&
-  !state.searchesOwnData &&
-  (state.replicaSets.some(({ stage }) => stage === 'ready') || Boolean(status?.backup?.restorable.length));
+  status?.phase === 'Ready' ||
+  Boolean(status?.backup?.restorable.length) ||
+  (!awaitsClone(state) && !state.searchesOwnData && state.replicaSets.some(({ stage }) => stage === 'ready'));
 
 /** Why the status says that the latest writes are not restorable. */
 export function archiveFailureOf({ status }: Database): string | undefined {
   return status?.problems?.find(({ code }) => problemInfo(code)?.alert === 'ArchiveBehind')?.message;
 }
-
-export const backupConditionOf = ({ status }: Database): MongoDBStatus['conditions'][number] | undefined =>
-  status?.conditions?.find(({ type, status }) => type === 'BackupReady' && status !== 'True');

@@ -5,7 +5,7 @@ import { backupFailureOf } from '../../../model/display/protection.ts';
 import { missingProtection, type Protection } from '../../../model/kinds/protection.ts';
 import { windowOf } from '../../../model/kinds/recoveryWindow.ts';
 import { type Candidate, reachOf } from '../protection/backup/catalog/selection.ts';
-import { archiveFailureOf, backupConditionOf, type Database } from './objects.ts';
+import { archiveFailureOf, type Database } from './objects.ts';
 
 /**
  * What the members say about the writes after a backup's range. `uploading`: they are on their way to the storage. `unarchived`: no
@@ -34,7 +34,8 @@ function promisesLatest(source: Database): boolean {
 function causeOf({ backup: { status }, source, later }: LatestRestore): string {
   if (later === 'uploading') return `they have not reached BackupStorage ${status.storage}`;
   if (later === 'stopped') return 'its members are not running';
-  const known = status.rangeEndReason ?? archiveFailureOf(source) ?? backupConditionOf(source)?.message;
+  const known =
+    status.rangeEndReason ?? archiveFailureOf(source) ?? backupFailureOf(source.status?.conditions)?.message;
   if (known !== undefined) return known;
   if (!status.continuous) return 'no backup has them';
   return later === 'unknown' ? 'no member confirms that they are archived' : 'they cannot be uploaded';
@@ -45,6 +46,8 @@ export function latestLosses(restore: LatestRestore): readonly Loss[] {
   if (later === 'none') return [];
   const { continuous, rangeEndReason, latest, source: origin } = backup.status;
   const canGrow = continuous && rangeEndReason === undefined && origin?.uid === source.metadata.uid;
+  // A suspension ends with an upload.
+  if (canGrow && later === 'stopped' && source.status?.phase === 'Suspended') return [];
   const isExpected = later === 'stopped' || (later === 'unknown' && !promisesLatest(source));
   const writes = `${later === 'unknown' || later === 'stopped' ? 'any' : 'the'} writes to ${source.metadata.name}`;
   const target = latest ? `the oplog position ${latest.position}` : `the backup ${backup.name}`;

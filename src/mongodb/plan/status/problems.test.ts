@@ -30,7 +30,7 @@ test("the refusal of a deletion names the archive's failure, although BackupRead
   const refusalOf = (fixture: Archived): string | undefined => {
     const database = { metadata: { namespace: 'default', name: 'orders' }, spec, status: statusOf(fixture) };
     const { state } = fixture.scene();
-    const losses = lossesOf({ type: 'DeleteDatabase', database, state, all: [], deleted: [], undoable: [] });
+    const losses = lossesOf({ type: 'DeleteDatabase', database, state, all: [], undoable: [] });
     return losses.find(({ kind }) => kind === 'writes')?.description;
   };
   expect(refusalOf(new Archived())).toBeUndefined();

@@ -8,32 +8,17 @@ import { expectedExpiries } from '../preview/expiry.ts';
 import { timesLostWith } from '../preview/lostTime.ts';
 import { historiesOf } from '../protection/backup/catalog/lineage.ts';
 import { restorableRanges } from '../protection/backup/catalog/ranges.ts';
-import { selectBackup } from '../protection/backup/catalog/selection.ts';
 
 const SEEDS = Number(process.env['BELAY_SEEDS'] ?? 12);
 
-/** The times that a restore accepts, each with the backup that it chooses. */
-function offered({ backups, truth }: Histories) {
-  const candidates = backups.map((backup) => ({
-    name: backup.metadata.name,
-    status: backup.status ?? {},
-    backup,
-  }));
-  return [...truth.keys()].flatMap((time) => {
-    const chosen = selectBackup(candidates, { database: 'orders', time });
-    return chosen.ok
-      ? { time, backup: candidates.find(({ name }) => name === chosen.value.name)!.backup }
-      : [];
-  });
-}
-const offeredTimes = (world: Histories): readonly Millis[] => offered(world).map(({ time }) => time);
+const offeredTimes = (world: Histories): readonly Millis[] => world.offered.map(({ time }) => time);
 
 /** Without a continuation, the Backups show a new directory only from its first snapshot on. */
 const showsCurrentDirectory = ({ backups, input }: Histories): boolean =>
   backups.some(({ status }) => status?.prefix === input.state.backupPrefix);
 
 function expectRestorable(world: Histories): void {
-  const offers = offered(world);
+  const offers = world.offered;
   const historyOf = historiesOf(world.backups.map(({ status }) => status ?? {}));
   const isTraceable = showsCurrentDirectory(world);
   for (const { time, backup } of offers) {
@@ -72,7 +57,7 @@ async function deleteOne(world: Histories, rng: Rng): Promise<void> {
 }
 
 async function restoreOne(world: Histories, rng: Rng): Promise<void> {
-  const offers = offered(world);
+  const offers = world.offered;
   if (offers.length === 0) return;
   const { backup, time } = rng.pick(offers);
   await world.restore(backup, time);
@@ -95,7 +80,7 @@ const EVENTS: readonly ((world: Histories, rng: Rng) => Promise<void>)[] = [
 async function retain(world: Histories, window: Millis): Promise<void> {
   await world.settle({ retains: false });
   const { backupPrefix } = world.input.state;
-  const inWindow = offered(world).flatMap(({ time, backup }) =>
+  const inWindow = world.offered.flatMap(({ time, backup }) =>
     time > world.now - window && backup.status?.prefix === backupPrefix ? time : [],
   );
   await world.settle();

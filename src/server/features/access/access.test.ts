@@ -86,7 +86,9 @@ test('a viewer looks and tries out, an operator changes, passwords and tokens ar
   expect((await call('PUT', `${ORDERS}?dryRun=validate`, { body: orders(), as: 'viewer' })).status).toBe(200);
   expect((await call('GET', ORDERS, { as: 'viewer' })).status).toBe(404);
   expect((await call('PUT', ORDERS, { body: orders(), as: 'operator' })).status).toBe(201);
-  expect((await call('DELETE', `${ORDERS}?dryRun=validate`, { as: 'viewer' })).status).toBe(403);
+  expect((await call('DELETE', `${ORDERS}?dryRun=validate`, { as: 'viewer' })).status).toBe(200);
+  expect((await call('DELETE', ORDERS, { as: 'viewer' })).status).toBe(403);
+  expect((await call('GET', ORDERS)).body.metadata.deletionTimestamp).toBeUndefined();
   const password = await call('POST', `${ORDERS}/connection`, { body: { user: 'backup' }, as: 'operator' });
   expect(password).toMatchObject({
     status: 403,

@@ -124,7 +124,7 @@ test('a restore that would be refused for its feature compatibility version is n
 
 test('without a backup, the last resort keeps the files on the storage', () => {
   expect(remediesWith('wiped wiped wiped', new BackupFixture())).toMatchObject([
-    { command: 'belay delete mongodb orders --keep-backups -n default' },
+    { command: 'belay delete mongodb orders --accept-loss writes -n default' },
   ]);
 });
 
