@@ -338,7 +338,9 @@ test('deleting data needs a confirmation', async () => {
   const asked: string[] = [];
   const no = await cli.belay(['delete', 'mongodb', 'orders'], { ask: async (q) => asked.push(q) === 0 });
   expect(no).toMatchObject({ code: 1, err: 'nothing was changed\n' });
-  expect(asked).toEqual(['Delete MongoDB default/orders with all data? This cannot be undone.']);
+  expect(asked).toEqual([
+    'This permanently loses the volumes of default/orders with all their data. Continue?',
+  ]);
   expect((await cli.belay(['get', 'mongodb', '-o', 'name'])).out).toBe('mongodb/orders\n');
   const yes = await deleted(['mongodb/orders'], { ask: async () => true });
   expect(yes).toMatchObject({ code: 0, out: 'mongodb/orders deleted\n' });
