@@ -74,6 +74,6 @@ test('A8.4 S7 a major upgrade that has run cannot be reverted, even while the me
   }));
 
 test('A8.5 belay raise-fcv completes the upgrade', async () => {
-  await stack.run('raise-fcv', 'one');
+  await stack.run('raise-fcv', 'one', '--yes');
   expect(await db.fcvs()).toEqual(['8.0']);
 });

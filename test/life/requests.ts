@@ -61,7 +61,7 @@ export async function applyFields({ site, shop }: Scenario, fields: Fields): Pro
   shop.spec = { ...shop.spec, ...fields };
   const file = JSON.stringify(shop.document);
   const plan = await site.belayWith(file, 'plan', '-f', '-');
-  await site.belayWith(file, 'apply', '-f', '-', '--yes');
+  await site.belayWith(file, 'apply', '-f', '-', '--accept-loss', 'protection,backups,restorable-times');
   return plan;
 }
 

@@ -166,7 +166,7 @@ const CHECKS: readonly Readonly<Record<string, Check>>[] = [
 
 async function remove({ stack, name }: Database): Promise<void> {
   if ((await stack.object('mongodb', name)) === null) return;
-  await stack.server.api.request('DELETE', `${objectPath('mongodb', 'default', name)}?keepBackups=true`);
+  await stack.server.api.request('DELETE', `${objectPath('mongodb', 'default', name)}?acceptLoss=writes`);
   await stack.untilGone(name);
 }
 

@@ -28,6 +28,13 @@ export async function restoreState(scenario: Scenario): Promise<void> {
     stack.run('state', 'restore', 'latest', '-f', storageFile, '--data', `${stack.dir}/server`, '--replace'),
   );
   for (const { document } of [other, shop])
-    await site.belayWith(JSON.stringify(document), 'apply', '-f', '-', '--yes');
+    await site.belayWith(
+      JSON.stringify(document),
+      'apply',
+      '-f',
+      '-',
+      '--accept-loss',
+      'protection,backups,restorable-times',
+    );
   await untilReady(scenario, shop);
 }

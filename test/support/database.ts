@@ -252,7 +252,7 @@ export class Database {
   async delete(): Promise<void> {
     const { api } = this.stack.server;
     const query = JSON.stringify(this.document()).includes('recoveryWindow')
-      ? '?keepBackups=true'
+      ? '?acceptLoss=writes'
       : '?deleteBackups=true';
     await api.request('DELETE', objectPath('mongodb', 'default', this.name) + query);
     await api.request('DELETE', objectPath('mongodbusers', 'default', `${this.name}-app`));

@@ -2,6 +2,7 @@
  * Runs a control plane, agents and their members in one temporary directory, on free ports, and kills them at the
  * end. It uses only the executables, the API and the official driver.
  */
+
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -11,6 +12,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import type { ApiObject } from '../../src/api/objects.ts';
+import type { BelayError } from '../../src/base/error.ts';
 import { Secret } from '../../src/base/secret.ts';
 import { objectPath } from '../../src/cli/core/connection/client.ts';
 import { type AnyStatus, statusOf } from '../../src/cli/core/display/status.ts';
@@ -337,16 +339,20 @@ export class Stack {
     return out;
   }
 
-  /** Confirms a shorter retention. */
+  /** Accepts a shorter retention and less protection. */
   apply(document: unknown, namespace = 'default'): Promise<{ outcome: string; objects: ApiObject[] }> {
     const send = (query = {}): ReturnType<Stack['apply']> =>
       this.server.api.request('POST', '/api/v1/apply', { body: document, query: { namespace, ...query } });
-    // Earlier releases do not know the parameter.
-    return send().catch((error: { problems?: readonly { path: string }[] }) =>
-      error.problems?.some(({ path }) => path === 'spec.backup.confirmRetention')
+    // Earlier releases do not know the parameters.
+    return send().catch((error: Partial<BelayError>) => {
+      const paths = error.problems?.map(({ path }) => path) ?? [];
+      const isChange = (path: string): boolean => /^spec\.(backup|deletionProtection)/.test(path);
+      if (paths.some(isChange) && error.losses?.some(({ kind, refused }) => refused && kind === 'protection'))
+        return send({ acceptLoss: 'protection,backups,restorable-times' });
+      return paths.includes('spec.backup.confirmRetention')
         ? send({ deleteBackups: 'true' })
-        : Promise.reject(error),
-    );
+        : Promise.reject(error);
+    });
   }
 
   async object(plural: string, name: string, namespace = 'default'): Promise<ApiObject | null> {

@@ -13,6 +13,7 @@ import { readProblemOf } from '../../model/kinds/storageTypes.ts';
 import { type BackupObject, databaseKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { lossesOf } from '../../mongodb/plan/losses/losses.ts';
 import { mayHaveWrites } from '../../mongodb/plan/losses/objects.ts';
+import { withoutLaterWrites } from '../../mongodb/plan/losses/restore.ts';
 import { withCommonUids, withoutReplaced } from '../../mongodb/plan/protection/backup/catalog/latest.ts';
 import {
   type Candidate,
@@ -151,13 +152,12 @@ export async function chooseLatest(
   const backups = (await listAll(deps.store, 'Backup', { namespace })).map(deps.archiveEnds.current);
   const search = { deps, namespace, request, backups, dryRun, refusal };
   const candidates = await choices(search);
-  const { name, status: first } = candidates[0]!;
+  const { status: first } = candidates[0]!;
   const otherData = 'for other data, name a backup or a time';
   if (first.lastWritesPending) {
     const message = `the last writes to ${first.source?.name} are known after its deletion has finished and BackupStorage ${first.storage} has been checked`;
-    const without = first.latest ? `the oplog position ${first.latest.position}` : `the backup ${name}`;
     return {
-      waiting: waiting(message, `to restore without them, specify ${without} and no time`, LISTING_WAIT),
+      waiting: waiting(message, withoutLaterWrites(candidates[0]!), LISTING_WAIT),
     };
   }
   const replaced = request.evenIfReplaced ? null : replacedDataProblem(candidates[0]!);
@@ -182,7 +182,7 @@ export async function chooseLatest(
         type: 'RestoreLatest',
         backup,
         source,
-        later: isOwn ? known : unwitnessed(deps, source),
+        later: replacedDataProblem(backup) ? 'unarchived' : isOwn ? known : unwitnessed(deps, source),
         isNamed: request.backup !== undefined,
       })
     : [];
@@ -191,7 +191,7 @@ export async function chooseLatest(
     const message = `the latest writes to ${source?.metadata.name} have not reached BackupStorage ${backup.status.storage}`;
     const wait = waiting(
       message,
-      'to restore without them, accept the loss of writes (--accept-loss writes)',
+      `${withoutLaterWrites(backup)}, or accept the loss of writes`,
       UPLOAD_IDLE_LIMIT,
       UPLOAD_WAIT,
     );

@@ -112,7 +112,10 @@ export async function withRestoreTarget(
     source,
   );
   return {
-    document: { ...mapAt(document), spec: { ...spec, dataSource: { ...(expires && { pauseExpiry: false }), ...request, ...fields } } },
+    document: {
+      ...mapAt(document),
+      spec: { ...spec, dataSource: { ...(expires && { pauseExpiry: false }), ...request, ...fields } },
+    },
     losses,
   };
 }

@@ -39,8 +39,8 @@ test('a shorter window is refused until it is confirmed', async () => {
   const apply = (fields: object) =>
     stack.belay(['apply', '-f', '-'], JSON.stringify(db.document(policy(fields))));
   expect(await apply({ recoveryWindow: '3m' })).toMatchObject({
-    code: 2,
-    err: expect.stringMatching(/permanently deletes .*--yes/s),
+    code: 4,
+    err: expect.stringMatching(/this loses .*--accept-loss/s),
   });
   expect(await stack.object('mongodb', 'shop')).toMatchObject({ spec: policy() });
   expect((await apply({ recoveryWindow: '7d', confirmRetention: '7d' })).code).toBe(0);
@@ -49,7 +49,7 @@ test('a shorter window is refused until it is confirmed', async () => {
   await stack.apply(documentOf('BackupStorage', 'other', other));
   for (const fields of [{ storage: 'other' }, { copies: [{ storage: 'other' }] }]) {
     const harmless = JSON.stringify(db.document(policy(fields)));
-    expect((await stack.belay(['apply', '-f', '-', '--dry-run'], harmless)).err).not.toContain('deletes');
+    expect((await stack.belay(['apply', '-f', '-', '--dry-run'], harmless)).err).not.toContain('loses');
   }
 });
 

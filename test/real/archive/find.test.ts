@@ -118,7 +118,7 @@ test('after that restore, the earlier history is found, and its printed command 
 });
 
 test('a deleted database is searched, and cloned to a position', async () => {
-  await stack.run('delete', 'mongodb', 'shop', '--keep-backups', '--yes');
+  await stack.run('delete', 'mongodb', 'shop', '--accept-loss', 'writes', '--yes');
   await stack.untilGone('shop');
   const printed = await stack.run('restore', 'find', 'shop', '--collection', 'shop.orders');
   await stack.run(...(/restore clone .*/.exec(printed)?.[0].split(' ') ?? []), '--members', '1');

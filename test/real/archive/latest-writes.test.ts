@@ -89,11 +89,11 @@ test('the console waits for a hanging upload, and a change of the form cancels i
   const release = proxy.hold(isUpload);
   await insert(shop, 'shop.orders', [4]);
   await review.click();
-  await page.getByText('The latest writes are still being uploaded').waitFor({ timeout: stack.patience });
+  await page.getByText('Waiting for the latest writes').waitFor({ timeout: stack.patience });
   errors.push(...(await inspect(page, 'restore-uploading')));
   await page.getByLabel('Restore as').fill('shop.console');
   const uploaded = page.waitForResponse(
-    async (reply) => /latest-writes/.test(reply.url()) && (await reply.json()).done,
+    async (reply) => /restore-targets/.test(reply.url()) && 'target' in (await reply.json()),
   );
   release();
   await uploaded;

@@ -378,7 +378,7 @@ test('the commands for a forced lock, a new host and a remedy work as copied', {
 }, async () => {
   await page.goto('/hosts');
   // With a one-member database on it, the host gets another answer.
-  await stack.run('delete', 'mongodb', 'orders', '--keep-backups', '--yes');
+  await stack.run('delete', 'mongodb', 'orders', '--accept-loss', 'writes', '--yes');
   await stack.untilGone('orders');
   await new Database(stack, 'trio', { type: 'ReplicaSet', members: 3 }).change({});
   await page.goto('/hosts');

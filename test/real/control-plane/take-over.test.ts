@@ -224,7 +224,7 @@ test(
     expect((await recover(stack, '--take-over')).err).toContain('no connected host has a member');
     await orders.apply({ dataSource: { storage: 'disk', optional: true } });
     expect(await orders.blocked('DataSourceUnavailable')).toContain('its original seems to be running');
-    await stack.run('delete', 'mongodb', 'orders', '--keep-backups', '--yes');
+    await stack.run('delete', 'mongodb', 'orders', '--yes');
 
     // Without the record, the addresses are unknown.
     const [file, record] = [recordFile(stack), readFileSync(recordFile(stack))];

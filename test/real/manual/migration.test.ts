@@ -53,9 +53,7 @@ test('the copy is planned, starts and catches up', async () => {
     /copy all databases except scratch[\s\S]*until belay cutover orders/,
   );
   await follow('apply', 'wait');
-  expect(await shown('restart-migration', 'orders', '--plan')).toMatch(
-    /start to copy[\s\S]*permanently deletes/,
-  );
+  expect(await shown('restart-migration', 'orders', '--plan')).toMatch(/start to copy[\s\S]*loses +data/);
   expect(await shown('restart-migration', 'orders')).toContain('add --yes');
   expect(await shown('cutover', 'orders', '--force')).toMatch(/not copied are lost[\s\S]*add --yes/);
   expect(await shown('get', 'mongodb')).toMatch(/Migrating/);

@@ -161,5 +161,5 @@ test('an upgrade that changes writes is a regression, of which apply and raise-f
   };
   expect(await apply()).toMatchObject(warned);
   expect((await apply()).err).not.toContain('rehearsal');
-  expect(await stack.belay(['raise-fcv', 'orders', '--no-wait'])).toMatchObject(warned);
+  expect(await stack.belay(['raise-fcv', 'orders', '--no-wait', '--yes'])).toMatchObject(warned);
 });

@@ -121,7 +121,7 @@ test.each(Object.entries(SHAPES))(
 
     for (const _ of range(2)) {
       const last = await work();
-      await stack.run('delete', 'mongodb', 'shop', '--keep-backups', '--yes');
+      await stack.run('delete', 'mongodb', 'shop', '--accept-loss', 'writes', '--yes');
       await stack.untilGone('shop');
       await db.apply({});
       await expectData(last);

@@ -36,7 +36,7 @@ const write = (_id: number, options: { session?: ClientSession } = {}): Promise<
 const userIsReady = (): Promise<unknown> => stack.untilPhase('shop-app', 'Ready', 'default', 'mongodbusers');
 
 async function deleteDatabase(): Promise<void> {
-  await stack.run('delete', 'mongodb', 'shop', '--keep-backups', '--yes');
+  await stack.run('delete', 'mongodb', 'shop', '--accept-loss', 'writes', '--yes');
   await stack.untilGone('shop');
 }
 

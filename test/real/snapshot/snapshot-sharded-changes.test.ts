@@ -148,7 +148,7 @@ test('a shard that is removed by hand ends the range, and snapshots fail until i
 
 test('an import finds the same ranges, and the pruned oplog still restores the kept snapshot', async () => {
   const { pbmName } = await backups.finished(kept);
-  await stack.run('delete', 'mongodb', 'bank', '--yes', '--keep-backups');
+  await stack.run('delete', 'mongodb', 'bank', '--yes', '--accept-loss', 'writes');
   for (const { metadata } of await listBackups())
     await stack.run('backup', 'delete', metadata.name, '--yes', '--keep-backups');
   await stack.run('backup', 'import', 'disk');

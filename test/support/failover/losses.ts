@@ -76,7 +76,7 @@ async function failOver(loss: Loss, withControlPlane: boolean): Promise<Millis> 
   note(`site a is ${loss}`);
   if (withControlPlane) await restoreState().then(() => sites.startStandby());
   if (loss === 'cut off')
-    expect(await failover()).toMatchObject({ code: 4, err: expect.stringContaining('still accepts writes') });
+    expect(await failover()).toMatchObject({ code: 4, err: expect.stringContaining('--even-if-writing') });
   const { code, out } = await failover(...(loss === 'cut off' ? ['--even-if-writing'] : []));
   const forcedAt = Date.now();
   expect(code).toBe(0);

@@ -105,7 +105,7 @@ function baseLoss(
   if (base === undefined) return undefined;
   const role = base.status?.continuous
     ? 'the last snapshot that its oplog archive continues'
-    : 'the base for its point-in-time recovery';
+    : 'the base for point-in-time recovery';
   const flags = storage === policy.storage ? [] : ['--storage', storage];
   return {
     kind: 'restorable-times',

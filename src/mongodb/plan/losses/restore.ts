@@ -41,23 +41,25 @@ function causeOf({ backup: { status }, source, later }: LatestRestore): string {
   return later === 'unknown' ? 'no member confirms that they are archived' : 'they cannot be uploaded';
 }
 
+export const withoutLaterWrites = ({ name, status: { latest } }: Candidate): string =>
+  `to restore without them, specify ${latest ? `the oplog position ${latest.position}` : `the backup ${name}`}`;
+
 export function latestLosses(restore: LatestRestore): readonly Loss[] {
   const { backup, source, later, isNamed } = restore;
   if (later === 'none') return [];
-  const { continuous, rangeEndReason, latest, source: origin } = backup.status;
+  const { continuous, rangeEndReason, source: origin } = backup.status;
   const canGrow = continuous && rangeEndReason === undefined && origin?.uid === source.metadata.uid;
   // A suspension ends with an upload.
   if (canGrow && later === 'stopped' && source.status?.phase === 'Suspended') return [];
   const isExpected = later === 'stopped' || (later === 'unknown' && !promisesLatest(source));
   const writes = `${later === 'unknown' || later === 'stopped' ? 'any' : 'the'} writes to ${source.metadata.name}`;
-  const target = latest ? `the oplog position ${latest.position}` : `the backup ${backup.name}`;
   return [
     {
       kind: 'writes',
       description: `${writes} after ${formatMoment(reachOf(backup))}, because ${causeOf(restore)}`,
       // The end of a range that has ended is as good as a time, if the user has named its backup.
       intended: isExpected || (isNamed && !canGrow),
-      remedy: `repeat the request when they are archived, or specify ${target}`,
+      remedy: `repeat the request when they are archived; ${withoutLaterWrites(backup)}`,
     },
   ];
 }
