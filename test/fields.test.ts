@@ -23,6 +23,7 @@ import {
   type MongoDBStatus,
   type Topology,
 } from '../src/model/index.ts';
+import { acceptLossField } from '../src/model/kinds/acceptLoss.ts';
 import { namedSource } from '../src/model/kinds/dataSource.ts';
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/schema/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/schema/shapes.ts';
@@ -129,7 +130,7 @@ function leavesOf(schema: Schema, path: Path = []): readonly { path: Path; schem
 
 function otherValue(schema: Schema, name: string, value: unknown): unknown {
   if (name in SAMPLES) return SAMPLES[name];
-  if (schema.safeParse('way-back').success && !schema.safeParse('other').success) return 'protection';
+  if (schema === acceptLossField.unwrap().element) return 'protection';
   if (schema instanceof z.ZodBoolean) return value !== true;
   if (schema instanceof z.ZodNumber || typeof value === 'number') return Number(value ?? 0) + 2;
   if (schema instanceof z.ZodRecord) return { other: 'value' };

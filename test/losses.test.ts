@@ -48,7 +48,7 @@ const SITUATIONS: readonly Situation[] = [
 ];
 
 interface Sample {
-  readonly name?: string;
+  readonly name?: string | undefined;
   readonly query?: Record<string, string | boolean>;
   readonly body?: unknown;
   /** What the request is for, or says in so many words. */
@@ -189,7 +189,7 @@ async function attempt(
     listed = [...listed, ...(await next('?dryRun=plan')).body.losses];
     await next('');
   }, wantsLatest);
-  const { status = 0, text = '', body: reply } = answer ?? {};
+  const { status = 0, text = '', body: reply } = answer ?? ({} as Partial<Answer>);
 
   const allTimes = [...lost.times, ...lost.ownTimes];
   const kinds = [...lost.kinds, ...(allTimes.length > 0 ? (['restorable-times'] as const) : [])];

@@ -82,7 +82,7 @@ export class World {
     const database = (await this.api.store.get(ORDERS))!;
     const state = (await this.api.store.loadState(database.metadata.uid))!.value as State;
     const { backupPrefix, backup } = this.histories.input.state;
-    this.#state = { ...state, backupPrefix, backup };
+    this.#state = { ...state, backupPrefix, backup: backup! };
     if (!this.situation.canUndo) return;
     const status = { state: 'Succeeded', undoUntil: new Date(this.histories.now + 100 * DAY).toISOString() };
     const spec = { mongodbResourceRef: { name: 'orders' }, namespaces: [] };

@@ -72,7 +72,7 @@ export class ModelStorage {
       if (own !== path && posix.dirname(own) !== path) continue;
       const backups = [...snapshots.values()].map(({ metadata }) => snapshotBackup(metadata));
       const directory = { matching: () => filesOf(segments), fork: null };
-      const { archiveRanges } = await storedArchive.ranges(directory as never, backups);
+      const { archiveRanges } = await storedArchive.ranges!(directory as never, backups);
       // Only a restore interrupts an archive here.
       const explained = Object.entries(archiveRanges ?? {}).map(([set, ranges]) => [
         set,
