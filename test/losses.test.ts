@@ -1,10 +1,13 @@
 /** Sends every changing route of the REST API to a model in several situations. It fails if a loss was not listed, or not accepted. */
+
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { urlOf } from '../src/api/client.ts';
+import { routes } from '../src/api/route.ts';
 import { kindsOf, refusedAmong } from '../src/base/losses.ts';
 import type { Loss, LossKind } from '../src/base/lossKinds.ts';
 import { SECOND } from '../src/base/units.ts';
 import type { Endpoint } from '../src/server/http/route.ts';
+import { route } from '../src/server/opsmanager/route.ts';
 import { apiRoutes } from '../src/server/routes.ts';
 import { type Situation, World } from './support/losses/world.ts';
 import type { Histories } from './support/plan/histories.ts';
@@ -240,4 +243,13 @@ test('the model has seen the losses', () => {
   expect([...lostSomewhere]).toEqual(
     expect.arrayContaining(['data', 'writes', 'restorable-times', 'backups', 'undo', 'protection']),
   );
+});
+
+test('a changing route without its losses does not compile', () => {
+  const declared = { route: 'POST things', summary: '', role: 'admin', responses: {} } as const;
+  // @ts-expect-error
+  routes('Thing', { declared });
+  // @ts-expect-error
+  route({ method: 'POST' }, '/things', 'createThing', () => {});
+  expect(routes('Thing', { declared: { ...declared, loses: [] } }).declared.loses).toEqual([]);
 });

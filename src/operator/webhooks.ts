@@ -1,8 +1,10 @@
 /** The verdicts of the validating and eviction webhooks. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { belay, commandLine } from '../base/commandLine.ts';
 import { equalValues } from '../base/equal.ts';
 import { SECOND } from '../base/units.ts';
+import { addedAcceptances } from '../model/kinds/acceptLoss.ts';
 import { protectedText, UNPROTECT } from '../model/kinds/deletion.ts';
 import { kubectl } from '../model/remedies/kubectl.ts';
 import { isMap } from '../model/schema/paths.ts';
@@ -106,6 +108,13 @@ async function reviewSpec(
   previous: KubeObject | undefined,
 ): Promise<Verdict> {
   const reader = new Reader(context);
+  // The operator enforces the protection from the resource, so the control plane's refusal of this change would come too late.
+  const omitsProtection =
+    previous !== undefined && isProtected(previous) && resource.spec?.['deletionProtection'] === undefined;
+  if (omitsProtection && !addedAcceptances(previous.spec, resource.spec).includes('protection'))
+    return denied(
+      'spec.deletionProtection: this loses the protection from deletion; keep the field, or set it to false',
+    );
   // Finalizers, labels and the deletion protection of an invalid resource must stay editable.
   const checkedSpec = ({ spec }: KubeObject): object => ({ ...spec, deletionProtection: false });
   if (previous !== undefined && equalValues(checkedSpec(resource), checkedSpec(previous)))

@@ -1,5 +1,5 @@
 /** The operator and other clients of the Ops Manager API lose no backups unasked. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { drillInput } from '../../../test/support/plan/drills.ts';
 import {
   applied,
@@ -94,4 +94,27 @@ test('an automation config or a snapshot schedule with a shorter window needs co
   await applied(id);
   expect(refusal).toContain('this loses');
   expect((await specOf(namespace)).backup.recoveryWindow).toBe('24h');
+});
+
+test('deleteData is refused while it would lose writes', async () => {
+  const { id, at } = await project('unsaved');
+  await om.call('PUT', `${at}/belay/backupstorages/main`, STORAGE);
+  const url = `${at}/automationConfig`;
+  await om.call('PUT', url, { ...config(), belay: { spec: { backup: { storage: 'main' }, paused: true } } });
+  await applied(id);
+  const { store } = server.controlPlane;
+  const restorable = [{ from: '2026-01-01T00:00:00Z', to: '2026-01-02T00:00:00Z' }];
+  const get = store.get.bind(store);
+  // No agent runs here, so the status of a failing archive is put in by hand.
+  vi.spyOn(store, 'get').mockImplementation(async (wanted) => {
+    const object = await get(wanted);
+    return object?.kind === 'MongoDB'
+      ? { ...object, status: { ...(object.status as object), backup: { restorable } } }
+      : object;
+  });
+  expect(await om.send('PUT', url, { belay: { deleteData: true } })).toMatchObject({
+    status: 400,
+    body: { losses: [{ kind: 'data' }, { kind: 'writes', refused: true }] },
+  });
+  await om.call('PUT', url, { belay: { deleteData: true, spec: { acceptLoss: ['writes'] } } });
 });

@@ -413,7 +413,7 @@ function WhereCollections({ database, form, set }: StepProps): ReactNode {
   );
 }
 
-function WhereDatabase({ database, form, set }: StepProps): ReactNode {
+function WhereDatabase({ database, form, set }: StepProps & { form: Answers }): ReactNode {
   const { name } = database.metadata;
   const { edit } = useRights(database);
   const isBackupsOnly = isBackupsOnlySpec(database.spec);

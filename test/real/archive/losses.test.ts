@@ -1,11 +1,13 @@
+// @module-tag console
 /** A request loses nothing beyond its purpose unless the user names the loss. The tests build on each other. */
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { globSync } from 'node:fs';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
+import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { contents, insert, ONE_MEMBER, range } from '../../support/restores.ts';
@@ -54,7 +56,7 @@ afterAll(async () => {
 test('an older file ends neither the backups nor the protection from deletion', async () => {
   await run('patch mongodb shop -p {"spec":{"deletionProtection":true}}');
   const older = JSON.stringify(db.document({ backup: undefined }));
-  expect.soft(await belay('apply -f - --yes', older)).toMatchObject(refusal('protection'));
+  expect(await belay('apply -f - --yes', older)).toMatchObject(refusal('protection'));
   await db.change({ ...policy(), deletionProtection: false });
   await new Backups(db).untilArchived();
 });
@@ -63,12 +65,42 @@ test('while uploads fail, the latest data is neither cloned nor deleted without 
   setArchiveWritable(false);
   await insert(db, 'shop.orders', range(100).slice(1));
   await new Backups(db).condition('ArchiveBehind');
-  expect.soft(await belay('restore clone shop early --members 1 --no-wait')).toMatchObject(refusal('writes'));
-  expect.soft(await belay('restore create shop --yes --plan')).toMatchObject({
+  expect(await belay('restore clone shop early --members 1 --no-wait')).toMatchObject(refusal('writes'));
+  expect(await belay('restore create shop --yes --plan')).toMatchObject({
     out: expect.stringContaining('--accept-loss writes'),
   });
   expect(await ordersInClone('old', ' --accept-loss writes')).toBe(1);
   expect(await belay('delete mongodb shop --keep-backups --yes')).toMatchObject(refusal('writes'));
+});
+
+test('the console lists the same loss, and asks for its kind', async () => {
+  const [browser, errors] = [await launchBrowser(), [] as string[]];
+  onTestFinished(() => browser.close());
+  const page = await openDatabase(browser, stack.server, 'shop', errors);
+  const button = (name: string) => page.getByRole('button', { name, exact: true });
+  const acceptance = page.getByLabel('Accept the loss of writes');
+  await button('Actions ▾').click();
+  await page.getByRole('menuitem', { name: 'Delete…' }).click();
+  await page.getByText(/^The writes to shop after/).waitFor();
+  await page.getByLabel('Type shop to confirm').fill('shop');
+  expect(await button('Delete database').isDisabled()).toBe(true);
+  await acceptance.check();
+  expect(await button('Delete database').isDisabled()).toBe(false);
+  errors.push(...(await inspect(page, 'deletion-losses')));
+
+  await page.goto('/databases/default/shop/restore?what=collection#names=shop.orders');
+  await button('Review the plan…').click();
+  await acceptance.check();
+  errors.push(...(await inspect(page, 'restore-losses')));
+  await button('Review the plan…').click();
+  await page
+    .getByRole('dialog')
+    .getByText(/^The writes to shop after/)
+    .waitFor();
+  expect(errors.filter((error) => !error.includes('409'))).toEqual([]);
+});
+
+test('once the uploads work, a clone has every write', async () => {
   setArchiveWritable(true);
   await new Backups(db).condition('Configured');
   expect(await ordersInClone('whole')).toBe(100);

@@ -270,6 +270,8 @@ test('commands report results and mistakes with their exit codes', async () => {
     ['backup list other', 0, 'no backups of other'],
     ['backup create ordrs', 1, 'does not exist'],
     ['backup create orders', 4, 'spec.backup'],
+    ['backup create orders --expire-after 0d', 4, 'must be from 1s'],
+    ['delete mongodb orders --accept-loss everything', 2, 'restorable-times'],
     ['backup cancel good', 4, 'Succeeded'],
     ['backup delete good', 2, '--yes'],
     ['backup drill orders --backup bad', 4, 'no successful backup named bad'],

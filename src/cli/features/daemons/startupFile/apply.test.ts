@@ -11,7 +11,7 @@ import type { ControlPlane } from '../../../../server/controlplane.ts';
 import { makeContext } from '../../../core/context.ts';
 import { applyStartupFiles } from './apply.ts';
 
-test('a start applies neither a shorter window without confirmRetention, nor a password that is not proven', async () => {
+test('a start applies neither a loss that its file does not accept, nor a password that is not proven', async () => {
   const rig = await makeRecords();
   const { store, control, deps, token } = rig.api;
   const backup = await store.create({
@@ -40,4 +40,16 @@ test('a start applies neither a shorter window without confirmRetention, nor a p
   ]);
   expect(await start(...MAIN, shop(backedUp({ recoveryWindow: '7d', confirmRetention: '7d' })))).toEqual([]);
   expect((await store.get(rig.key))?.spec.backup?.recoveryWindow).toBe('7d');
+
+  expect(await start(...MAIN, shop())).toEqual([
+    expect.stringContaining('add protection to the list spec.acceptLoss'),
+  ]);
+  const acceptLoss = ['protection'];
+  for (const spec of [{ acceptLoss }, { acceptLoss }, { ...backedUp(), acceptLoss }])
+    expect(await start(...MAIN, shop(spec))).toEqual([]);
+  // The entry has stayed in the file, and accepts no further loss.
+  expect(await start(...MAIN, shop({ acceptLoss }))).toEqual([
+    expect.stringContaining('add protection/2 to'),
+  ]);
+  expect(await start(...MAIN, shop({ acceptLoss: ['protection/2'] }))).toEqual([]);
 });
