@@ -1,5 +1,6 @@
 /** Runs bin/belay as a process. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import {
   chmodSync,
   copyFileSync,
@@ -10,8 +11,10 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from '../../test/support/cli/rig.ts';
 import { SECOND } from '../base/units.ts';
@@ -115,6 +118,20 @@ test('a missing or old Node is reported with a fix', async () => {
   }
   const none = await start(join(root, 'bin/belay'), ['version'], { PATH: tools }).ended;
   expect(none).toMatchObject({ code: 1, err: expect.stringContaining('needs Node 26 or later, found none') });
+});
+
+test('an agent whose first join fails keeps trying', async () => {
+  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const agent = start(BELAY, ['agent', '--data', join(dir, 'agent'), '--name', 'db1', '--server', url], {
+    BELAY_JOIN_TOKEN: 'token',
+  });
+  const attempts = () => agent.seen().split('failed to join, retrying').length - 1;
+  while (agent.child.exitCode === null && attempts() < 2) await sleep(50);
+  agent.child.kill();
+  server.close();
+  expect(await agent.ended).toMatchObject({ code: null, signal: 'SIGTERM' });
 });
 
 test('a closed pipe ends the process without an error', async () => {

@@ -49,4 +49,9 @@ function printError(error: BelayError, argv: readonly string[], io: Io): void {
   if (io.env['BELAY_DEBUG']) io.err(`${(error.cause instanceof Error ? error.cause : error).stack ?? ''}\n`);
 }
 
-if (import.meta.main) process.exitCode = await run(process.argv.slice(2), realIo());
+if (import.meta.main) {
+  // The clock's timers do not keep the process alive, so Node would end a command that waits for one, such as a retry.
+  const running = setInterval(() => {}, 2 ** 30);
+  process.exitCode = await run(process.argv.slice(2), realIo());
+  clearInterval(running);
+}

@@ -29,17 +29,10 @@ export async function shutDown(
   }
 }
 
-/**
- * `stopped` resolves at the first SIGINT or SIGTERM; a second one ends the process. Until then, or until `release`,
- * the process stays alive even without an open connection.
- */
+/** `stopped` resolves at the first SIGINT or SIGTERM before `release`; a second one ends the process. */
 export function untilSignal(): { readonly stopped: Promise<void>; readonly release: () => void } {
   const { promise: stopped, resolve } = Promise.withResolvers<void>();
-  const alive = setInterval(() => undefined, 2 ** 30);
-  const release = (): void => {
-    clearInterval(alive);
-    process.off('SIGINT', stop).off('SIGTERM', stop);
-  };
+  const release = (): void => void process.off('SIGINT', stop).off('SIGTERM', stop);
   function stop(): void {
     release();
     resolve();

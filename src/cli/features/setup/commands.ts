@@ -117,10 +117,7 @@ function checkNetwork(options: Arguments, given: Arguments): void {
 
 /** Joining here keeps the token off the disk and shows a refusal at once. */
 async function join(name: string, options: Arguments, joinToken: Secret<string>): Promise<void> {
-  const timeout = new AbortController();
-  const { signal } = timeout;
-  // Unlike AbortSignal.timeout, this timer keeps the process alive between attempts.
-  const timer = setTimeout(() => timeout.abort(), JOIN_TIMEOUT);
+  const signal = AbortSignal.timeout(JOIN_TIMEOUT);
   const urls = options.get('--server') ?? [];
   const caFingerprint = options.get('--ca-fingerprint')?.[0] ?? null;
   const log = makeLog({ level: 'warn' });
@@ -143,8 +140,6 @@ async function join(name: string, options: Arguments, joinToken: Secret<string>)
           'check --server and the firewall, and run the command again',
         )
       : error;
-  } finally {
-    clearTimeout(timer);
   }
 }
 
