@@ -17,7 +17,12 @@ const target = {
 } as const;
 const member = someText().describe('Name of the member, such as orders-1.');
 
-/** How long windows can be overridden. */
+const discardData = z
+  .boolean()
+  .optional()
+  .describe(
+    "Delete the member's data before the initial sync, even if it may hold the only copy of a write. For a Resync, and for a Replace in pods.",
+  );
 
 const TYPE_TEXT = 'Type of the operation.';
 
@@ -32,15 +37,13 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
     type: z.literal('Replace').describe(TYPE_TEXT),
     ...target,
     member,
+    discardData,
   }),
   z.strictObject({
     type: z.literal('Resync').describe(TYPE_TEXT),
     ...target,
     member,
-    discardData: z
-      .boolean()
-      .optional()
-      .describe("Delete the member's data before the initial sync instead of after it."),
+    discardData,
   }),
   z.strictObject({
     type: z.literal('Compact').describe(TYPE_TEXT),

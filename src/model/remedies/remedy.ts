@@ -20,7 +20,7 @@ type Action =
   | { readonly action: 'InstallVersion'; readonly version: string }
   | { readonly action: 'ReadLogs'; readonly member: string; readonly since?: string; readonly until?: string }
   | { readonly action: 'RestartMembers'; readonly member?: string }
-  | { readonly action: 'ReplaceMember'; readonly member: string }
+  | { readonly action: 'ReplaceMember'; readonly member: string; readonly discardData?: true }
   | { readonly action: 'ResyncMember'; readonly member: string }
   | { readonly action: 'Compact'; readonly collection?: string }
   | { readonly action: 'DeclareHostLost'; readonly host: string; readonly member?: string }
@@ -345,7 +345,7 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'RestartMembers':
       return operation('Restart', { members: remedy.member && [remedy.member] });
     case 'ReplaceMember':
-      return operation('Replace', { member: remedy.member });
+      return operation('Replace', { member: remedy.member, discardData: remedy.discardData });
     case 'ResyncMember':
       return operation('Resync', { member: remedy.member });
     case 'Compact':

@@ -45,7 +45,7 @@ spec:
                   type: array
                   items: {type: string, minLength: 1}
                 member: {description: "Name of the member, such as orders-1.", type: string, minLength: 1}
-                discardData: {description: Delete the member's data before the initial sync instead of after it., type: boolean}
+                discardData: {description: "Delete the member's data before the initial sync, even if it may hold the only copy of a write. For a Resync, and for a Replace in pods.", type: boolean}
                 collections:
                   description: Collections to compact, "db.collection" or "db.*". By default, all but those of local.
                   maxItems: 1000

@@ -1,5 +1,6 @@
 /** Whether a member is damaged or lost. `repair/` records the evidence and acts on it. */
 
+import { formatList } from '../../../base/units.ts';
 import { isHealthy, type MemberView } from './interpret.ts';
 import type { PlannerInput } from './planner.ts';
 import { retryOf } from './state.ts';
@@ -37,6 +38,15 @@ export const hasIntactMembers = ({ members, replicaSets }: State): boolean =>
 /** The member's data directory may hold acknowledged writes that no other member has. */
 export const mayHoldOnlyCopy = ({ oplogEnd, superseded }: MemberState): boolean =>
   oplogEnd?.mayDiverge === true || superseded === true;
+
+/** Why the member's volume may hold the only copy of a write, where a deleted volume takes its preserved files along. Null if it does not. */
+export function onlyCopyInVolume({ preserved = [] }: Observed, member: MemberState): string | null {
+  if (mayHoldOnlyCopy(member)) return 'it missed an election';
+  const paths = preserved
+    .filter(({ host, extracted }) => host === member.host && !extracted)
+    .map(({ path }) => path);
+  return paths.length === 0 ? null : `it has ${formatList(paths)}`;
+}
 
 /** The member has failed, as opposed to starting, restarting or syncing. */
 export function isDamaged(input: Pick<PlannerInput, 'state' | 'all'>, view: MemberView): boolean {

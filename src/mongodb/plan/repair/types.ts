@@ -72,7 +72,7 @@ export interface Resync {
   readonly id: string;
   /** `leaving`: the member still has its data. */
   readonly phase: 'leaving' | 'syncing';
-  /** The old data is deleted before the initial sync instead of after it. */
+  /** The old data is deleted before the initial sync instead of after it, even if it has the only copy of a write. */
   readonly discardData: boolean;
   /** The operator deletes the member's pod and claim, so its agent resets nothing. */
   readonly newVolume?: true;

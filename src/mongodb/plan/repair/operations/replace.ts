@@ -103,11 +103,16 @@ const withConstraints = (
   };
 };
 
+const REPLACING = replacing<'Replace'>((_, { spec }) => ({ member: spec.member, ...ANY_HOST }));
+
 /** Replace: the platform chooses the host, preferring one without a member of this replica set. */
-export const REPLACE: OperationRule = replacing<'Replace'>((_, { spec }) => ({
-  member: spec.member,
-  ...ANY_HOST,
-}));
+export const REPLACE: OperationRule = {
+  ...REPLACING,
+  refuse: (input, request: Requested<'Replace'>) =>
+    request.spec.discardData
+      ? 'spec.discardData applies only to a member in a pod; remove it'
+      : (REPLACING.refuse?.(input, request) ?? null),
+};
 
 // ── preconditions ──────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -1,11 +1,12 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { desired, ref, requested, running, seen } from '../../../../../test/support/plan/fixtures.ts';
 import type { MemberStateName } from '../../../../protocol/facts.ts';
 import { views } from '../../core/interpret.ts';
-import { withFailure } from '../../core/state.ts';
+import { withFailure, withMember } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { withoutRuntime } from '../../lifecycle/provisioning/runtimes.ts';
 import { operationRefusal, operationWait } from '../../operations.ts';
+import { replaceRemedy } from '../../status/advice/damagedFiles.ts';
 import { memberRecovery } from '../../status/advice/recovery.ts';
 import { advance } from '../../updateState.ts';
 import { releasedPod } from './replaceVolume.ts';
@@ -41,6 +42,15 @@ const inputOf = (state: State, observed: Observed, spec: Desired = want) => ({
 });
 const before = running(want);
 const begun = advance(before, want, observe(before, DEAD), 0);
+const MISSED = { directory: 0, term: 0, mayDiverge: true } as const;
+const ROLLBACK = {
+  kind: 'rollback',
+  clusterUid: before.uid,
+  member: 'orders-2',
+  host: before.members[2]!.host!,
+  path: '/data/preserved/r',
+  at: 0,
+} as const;
 
 test('a pod is released only while a healthy majority reports that its member has left', () => {
   const released = (observed: Observed, spec = want) =>
@@ -73,6 +83,37 @@ test('a cancelled replacement lets the member join again with its data', () => {
   const next = advance(begun, want, observed, 0);
   expect(next.members[2]).toMatchObject({ stage: 'healthy', volumeId: before.members[2]?.volumeId });
   expect(next.members[2]?.resync).toBeUndefined();
+});
+
+describe.each<[string, (state: State) => State, Partial<Observed>]>([
+  ['missed an election', (state) => withMember(state, 'orders-2', { oplogEnd: MISSED }), {}],
+  ['has /data/preserved/r', (state) => state, { preserved: [ROLLBACK] }],
+])('a member that %s', (cause, mark, files) => {
+  const discarding = requested({ ...ref, type: 'Replace', member: 'orders-2', discardData: true });
+  const seenWith = (state: State, removed = false): Observed => ({
+    ...observe(state, DEAD, removed),
+    ...files,
+  });
+
+  test('is not replaced without discardData, which the remedy has', () => {
+    const input = inputOf(mark(before), seenWith(before));
+    expect(operationRefusal(input, request)).toContain(cause);
+    expect(replaceRemedy(input, input.state.members[2]!)).toMatchObject({
+      discardData: true,
+      losesData: true,
+    });
+    const state = advance(input.state, want, { ...input.observed, requests: [discarding] }, 0);
+    expect(releasedPod(inputOf(state, seenWith(state, true)), state.operation!)).toBe('orders-2');
+  });
+
+  test('keeps its claim and joins again, if that happens during its replacement', () => {
+    const [state, observed] = [mark(begun), seenWith(begun, true)];
+    expect(releasedPod(inputOf(state, observed), state.operation!)).toBeUndefined();
+    const next = advance(state, want, observed, 0);
+    expect(next.ended).toMatchObject([{ state: 'Failed', message: expect.stringContaining(cause) }]);
+    expect(next.members[2]).toMatchObject({ stage: 'healthy', volumeId: before.members[2]?.volumeId });
+    expect(next.members[2]?.resync).toBeUndefined();
+  });
 });
 
 test('a replacement is advised for a resync whose pod is gone, and takes over from it', () => {

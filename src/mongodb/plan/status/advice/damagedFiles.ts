@@ -3,7 +3,7 @@
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { DamagedFile } from '../../../../protocol/integrity.ts';
-import { mayHoldOnlyCopy, setMembers } from '../../core/damage.ts';
+import { mayHoldOnlyCopy, onlyCopyInVolume, setMembers } from '../../core/damage.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { MemberState } from '../../core/types.ts';
 
@@ -45,9 +45,12 @@ export function replaceRemedy({ desired, observed }: PlannerInput, member: Membe
   const { name } = member;
   const { externalRuntimes, volumesOnHostDisk } = capabilitiesOf(desired);
   const description = `if ${name} cannot recover, replace it${externalRuntimes ? ' and delete its volume' : ''}`;
-  const holdsWrites = mayHoldOnlyCopy(member) || observed.preserved?.some(({ host }) => host === member.host);
   const remedy = { action: 'ReplaceMember', member: name, description } as const;
-  return holdsWrites && !volumesOnHostDisk
-    ? { ...remedy, description: `${description}, giving up the writes that only it has`, losesData: true }
-    : remedy;
+  if (volumesOnHostDisk || onlyCopyInVolume(observed, member) === null) return remedy;
+  return {
+    ...remedy,
+    ...(externalRuntimes && { discardData: true }),
+    description: `${description}, giving up the writes that only it has`,
+    losesData: true,
+  };
 }
