@@ -92,7 +92,7 @@ export function RehearsalForm({
       />
       <div className="muted small">
         Belay turns on the profiler for this time, and runs the sampled commands on a temporary copy. The
-        database's data and indexes do not change, but <code>system.profile</code> is erased.
+        database's data and indexes do not change.
       </div>
     </FormDialog>
   );

@@ -19,7 +19,7 @@ import { MONGODB } from '../../support/mongodb.ts';
 import { SamplerProcess } from '../../support/rehearsal/sampler.ts';
 import { CANARY } from '../../support/rehearsal/workload.ts';
 
-const DATABASES = ['plain', 'filtered', 'profiled'];
+const DATABASES = ['plain', 'filtered', 'other'];
 /** No query of this test is slow, even on a loaded machine. */
 const SLOWMS = 60_000;
 
@@ -103,7 +103,6 @@ describe(`sampling on ${MONGODB}`, () => {
       ],
     };
     await agents[0].db('filtered').command({ profile: 0, filter });
-    await agents[0].db('profiled').command({ profile: 1 });
     original = await settings();
   });
 
@@ -226,19 +225,42 @@ describe(`sampling on ${MONGODB}`, () => {
     expect(await settings()).toEqual(expected);
   });
 
-  test('leaves an enlarged system.profile and a level of 2 alone', async () => {
-    await agents[0].db('kept').createCollection('system.profile', { capped: true, size: 8 * 2 ** 20 });
+  test('only reads a profiler at level 2', async () => {
     await agents[0].db('plain').command({ profile: 2 });
     const summary = await during(
-      start({
-        members: [{ name: 'a', client: agents[0] }],
-        durationMillis: 2_000,
-        databases: ['kept', 'plain'],
-      }),
+      start({ members: [{ name: 'a', client: agents[0] }], durationMillis: 2_000, databases: ['plain'] }),
     );
-    expect(summary.warnings).toEqual([expect.stringContaining('kept was not sampled')]);
+    expect(summary.warnings).toEqual([]);
     expect(summary.samples).toBeGreaterThan(0);
     expect((await status(agents[0]))['was']).toBe(2);
     expect((await canaries())[0]).toBeGreaterThan(0);
+  });
+
+  test('leaves a system.profile that is in use, enlarged or has entries as it is, and samples the running commands', async () => {
+    const databases = ['enlarged', 'recorded', 'slow'];
+    const [agent] = agents;
+    await agent.db('enlarged').createCollection('system.profile', { capped: true, size: 8 * 2 ** 20 });
+    for (const name of databases) {
+      await agent.db(name).command({ profile: name === 'enlarged' ? 0 : 2 });
+      await app.db(name).collection('c').insertOne({});
+      await agent.db(name).command({ profile: name === 'slow' ? 1 : 0 });
+    }
+    const profiles = (): Promise<unknown> =>
+      Promise.all(
+        databases.map(async (name) => [
+          (await status(agent, name))['was'],
+          await agent.db(name).collection('system.profile').options(),
+          await agent.db(name).collection('system.profile').find().toArray(),
+        ]),
+      );
+    const before = await profiles();
+    const sampling = start({ members: [{ name: 'a', client: agent }], durationMillis: 3_000, databases });
+    while ((await Promise.race([sampling, sleep(0, null)])) === null)
+      await app.db('recorded').collection('c').findOne({ $where: 'sleep(300)' });
+    const { samples, warnings } = await sampling;
+    await endSampling(agent, logOf(0));
+    expect(await profiles()).toEqual(before);
+    expect(samples).toBeGreaterThan(0);
+    expect(warnings).toEqual(databases.map((name) => expect.stringContaining(`${name} keeps its own`)));
   });
 });

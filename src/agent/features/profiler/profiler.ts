@@ -61,7 +61,7 @@ export async function userDatabases(ask: Ask): Promise<string[]> {
 }
 
 /** Somebody enlarged `system.profile` to keep its entries, so Belay may not erase it. */
-export async function isEnlarged(ask: Ask, database: string): Promise<boolean> {
+async function isEnlarged(ask: Ask, database: string): Promise<boolean> {
   const { cursor } = await ask(database, { listCollections: 1, filter: { name: PROFILE } });
   const [collection] = cursor.firstBatch;
   return collection !== undefined && !(collection.options.size <= DEFAULT_SIZE);
@@ -83,6 +83,20 @@ async function hasEntry(ask: Ask, database: string, filter: Document, comment?: 
 }
 
 const NOT_PADDING = { 'command.comment': { $ne: PADDING_COMMENT } };
+
+/**
+ * Whether somebody else uses the database's profiler, or has left entries from before `before`. Samples would displace those,
+ * and can be erased only together with them.
+ */
+export async function hasOwnProfile(
+  ask: Ask,
+  database: string,
+  status: Document,
+  before: Millis,
+): Promise<boolean> {
+  if (ownSettings(status).level > 0 || (await isEnlarged(ask, database))) return true;
+  return hasEntry(ask, database, { ts: { $lt: new Date(before) }, ...NOT_PADDING });
+}
 
 export const restoreSettings = (ask: Ask, database: string, { level, filter }: Profiling): Promise<unknown> =>
   ask(database, { profile: level, filter: filter ?? 'unset' });
@@ -168,8 +182,7 @@ export async function endSampling(client: MongoClient, log?: string): Promise<bo
   const last = log === undefined ? null : await lastBeforeRestart(ask, log);
   const leftBehind = async (database: string, status: Document): Promise<SamplingWindow | null> =>
     last !== null &&
-    status['was'] < 2 &&
-    !(await isEnlarged(ask, database)) &&
+    !(await hasOwnProfile(ask, database, status, last.since)) &&
     (await hasSamples(ask, database, last))
       ? last
       : null;

@@ -15,8 +15,9 @@ const READ_LIMIT: Millis = 10 * SECOND;
 const PAUSE_FACTOR = 4;
 const MAX_OPERATIONS = 50;
 
-export const WITHOUT_PROFILER =
-  "Belay does not use the profiler of the owner's members, and sampled only inserts and the commands that it saw running; short or rare queries may be untested";
+export const PARTLY_SAMPLED =
+  'sampled only inserts and the commands that it saw running; short or rare queries may be untested';
+export const WITHOUT_PROFILER = `Belay does not use the profiler of the owner's members, and ${PARTLY_SAMPLED}`;
 
 interface Options {
   readonly durationMillis: Millis;

@@ -10,8 +10,8 @@ import { type Lease, leaseOf, loggedAnyway, ownSettings, samplingFilter } from '
 import type { LiveMember } from '../../profiler/members.ts';
 import {
   askOf,
+  hasOwnProfile,
   hasSamples,
-  isEnlarged,
   LEASE_TIME,
   leaseFor,
   PROFILE,
@@ -21,7 +21,7 @@ import {
   userDatabases,
 } from '../../profiler/profiler.ts';
 import { InsertSampler } from './inserts.ts';
-import { sampleRunningCommands, WITHOUT_PROFILER } from './runningCommands.ts';
+import { PARTLY_SAMPLED, sampleRunningCommands, WITHOUT_PROFILER } from './runningCommands.ts';
 import { EXACT_TYPES, type Sample, SampleWriter, sampleOf } from './samples.ts';
 
 const DEFAULT_SAMPLES_PER_SECOND = 20;
@@ -124,6 +124,8 @@ class MemberSampler {
   readonly #perSecond: number;
   readonly #owner = randomUUID();
   readonly #databases = new Map<string, Followed>();
+  /** The databases with a `system.profile` of their own, which are sampled without the profiler. */
+  readonly #unprofiled: string[] = [];
   #counted: { readonly commands: number; readonly at: Millis } | null = null;
   #rate: number | null = null;
   #renewedAt: Millis = Number.NEGATIVE_INFINITY;
@@ -146,18 +148,28 @@ class MemberSampler {
     const pause = (millis: Millis): Promise<void> =>
       sleep(Math.max(0, millis), undefined, { signal }).catch(() => {});
     const end = performance.now() + FIRST_MEASUREMENT + durationMillis;
+    const ended = new AbortController();
+    let watching: Promise<unknown> | undefined;
     try {
       await this.#attempt(() => this.#load().then(() => this.#inserts.next([], 0)));
       await pause(FIRST_MEASUREMENT);
       while (!signal.aborted && !this.#writer.isFull) {
         await this.#attempt(() => this.#renew());
+        if (this.#unprofiled.length > 0) watching ??= this.#watchUnprofiled(ended.signal);
         await pause(Math.min(POLL, end - performance.now()));
         await this.#collect();
         if (performance.now() >= end - 1) break;
       }
     } finally {
+      ended.abort();
       await this.#release();
+      await watching;
     }
+  }
+
+  #watchUnprofiled(signal: AbortSignal): Promise<unknown> {
+    const options = { ...this.#options, perSecond: this.#perSecond, databases: this.#unprofiled, signal };
+    return this.#attempt(() => sampleRunningCommands(this.#member, options, this.#writer));
   }
 
   #warn(message: string): void {
@@ -232,9 +244,11 @@ class MemberSampler {
     const followed = known ?? { lease: null, readUntil: new Date(server.now) };
     if (known === undefined && ownSettings(status).level === 2)
       return void this.#databases.set(name, followed);
-    if (known === undefined && (await isEnlarged(this.#ask, name))) {
+    const since = leaseOf(status)?.since ?? server.now;
+    if (known === undefined && (await hasOwnProfile(this.#ask, name, status, since))) {
       this.#databases.set(name, { lease: null, readUntil: null });
-      return this.#warn(`${name} was not sampled, because Belay would have to erase its enlarged ${PROFILE}`);
+      this.#unprofiled.push(name);
+      return this.#warn(`${name} keeps its own ${PROFILE}, so Belay ${PARTLY_SAMPLED}`);
     }
     // Recorded first, because the command can take effect without a reply.
     followed.lease = leaseFor(status, server, this.#owner);

@@ -151,7 +151,7 @@ test('it is not called cancelled while a pause keeps its job from being stopped'
   expect(f.status).toMatchObject({ state: 'Running', message: expect.stringContaining('paused') });
 });
 
-test("the plan warns that the database's own profiler entries are erased", () => {
+test("the plan warns that the database's own profiler limits the sampling", () => {
   const f = new Fixture();
   const input = f.scene();
   expect(previewRehearsal(input, f.request).warnings).toEqual([]);

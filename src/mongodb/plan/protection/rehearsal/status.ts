@@ -58,7 +58,7 @@ export function rehearsalStatus(input: PlannerInput, request: RehearsalRequest):
 /** A profiler that records everything is only read. */
 function profilerWarnings({ desired }: PlannerInput): Plan['warnings'] {
   if (textAt(desired.mongodConfig, 'operationProfiling', 'mode') !== 'slowOp') return [];
-  const message = `erases the slow operations that the profiler of ${desired.name} has recorded in system.profile`;
+  const message = `can miss short or rare queries, because the profiler of ${desired.name} is in use, and Belay leaves its system.profile alone`;
   return [{ path: 'spec.sampling', message }];
 }
 
@@ -92,7 +92,7 @@ export function previewRehearsal(input: PlannerInput, request: RehearsalRequest)
     {
       verb: 'cleanUp',
       targets,
-      detail: 'delete the samples and the copy, and erase system.profile in the sampled databases',
+      detail: 'delete the samples and the copy',
     },
   ];
   return {
