@@ -95,10 +95,13 @@ test('a dropped collection is found, and comes back in a clone and in place', as
   const copy = new Database(stack, 'copy', {});
   expect((await contents(copy))['shop.marks']).toEqual([1, 2]);
   // Its system users have the source's prefix, so the owner's users and roles of the same names stay.
-  const accounts = { usersInfo: [...SYSTEM_USERNAMES], showCredentials: true, showPrivileges: true };
+  const accounts = { usersInfo: [...SYSTEM_USERNAMES], showCredentials: true };
+  const role = { rolesInfo: 'explainRole' };
   const expectAccounts = async (): Promise<void> => {
     const { users } = await copy.withClient((client) => client.db('admin').command(accounts), 'userAdmin');
     expect(users).toEqual((await set.command(accounts))['users']);
+    const { roles } = await copy.withClient((client) => client.db('admin').command(role), 'userAdmin');
+    expect(roles).toMatchObject([{ roles: [{ role: 'read', db: 'shop' }] }]);
   };
   await expectAccounts();
   await copy.operate({ type: 'RotateUsers' });

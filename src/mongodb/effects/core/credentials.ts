@@ -40,6 +40,7 @@ import {
   systemPasswordSecret,
   userPrefixSecret,
 } from './names.ts';
+import { systemUsername } from './systemLogin.ts';
 import { type SystemUsername, USER_ADMIN } from './systemUsers.ts';
 
 /** 1008 characters in base64; the server accepts 6 to 1024. */
@@ -150,7 +151,7 @@ export class Credentials {
 
   async login(uid: string, user: SystemUsername = USER_ADMIN): Promise<Login> {
     const [name, password] = await Promise.all([
-      this.#username(uid, user),
+      systemUsername(this.#secrets, uid, user),
       this.#existing(systemPasswordSecret(uid, user)),
     ]);
     return { user: name, db: 'admin', password };
@@ -158,10 +159,6 @@ export class Credentials {
 
   setUserPrefix(uid: string, prefix: string): Promise<void> {
     return this.#secrets.put(userPrefixSecret(uid), new Secret(prefix));
-  }
-
-  async #username(uid: string, user: SystemUsername): Promise<string> {
-    return ((await this.#secrets.get(userPrefixSecret(uid)))?.reveal() ?? '') + user;
   }
 
   /** Generates new passwords once, and stores them beside the current ones. */
@@ -172,7 +169,9 @@ export class Credentials {
   /** Null if no password is staged. */
   async stagedLogin(uid: string, user: SystemUsername): Promise<Login | null> {
     const password = await this.#secrets.get(stagedPasswords(uid) + user);
-    return password === null ? null : { user: await this.#username(uid, user), db: 'admin', password };
+    return password === null
+      ? null
+      : { user: await systemUsername(this.#secrets, uid, user), db: 'admin', password };
   }
 
   /** Makes the staged passwords current, after every replica set has them. Idempotent. */

@@ -10,7 +10,8 @@ import { SYSTEM_USERNAMES } from '../../../model/index.ts';
 import { suppliedCaPem } from '../../../mongodb/effects/changes/tls/supplied.ts';
 import { passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import { userConnectionString, withCredentials } from '../../../mongodb/effects/core/connection.ts';
-import { systemPasswordSecret, userPrefixSecret } from '../../../mongodb/effects/core/names.ts';
+import { systemPasswordSecret } from '../../../mongodb/effects/core/names.ts';
+import { systemUsername } from '../../../mongodb/effects/core/systemLogin.ts';
 import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { ownerManages, staysWithOwner } from '../../../mongodb/plan/core/activity/adoption.ts';
 import { connectionString } from '../../../mongodb/plan/core/topology.ts';
@@ -115,9 +116,8 @@ export async function findLogin(
     };
   }
   if ((SYSTEM_USERNAMES as readonly string[]).includes(user)) {
-    const prefix = (await deps.secrets.get(userPrefixSecret(uid)))?.reveal() ?? '';
     return {
-      username: prefix + user,
+      username: await systemUsername(deps.secrets, uid, user),
       db: 'admin',
       password: await deps.secrets.get(systemPasswordSecret(uid, user)),
     };

@@ -21,9 +21,9 @@ import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
 import {
   DRILL_FAILURE_ANNOTATION,
   DRILL_FINALIZER,
-  systemPasswordSecret,
   VALIDATED_ANNOTATION,
 } from '../../../mongodb/effects/core/names.ts';
+import { findSystemLogin } from '../../../mongodb/effects/core/systemLogin.ts';
 import { databaseKeyOf, storageNamesOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import type { State } from '../../../mongodb/plan/core/types.ts';
 import { precedesRestore } from '../../../mongodb/plan/protection/backup/catalog/backups.ts';
@@ -285,10 +285,9 @@ async function check(
     message: `retrying the check: ${reason}`,
   });
   try {
-    const user = 'databaseAdmin';
-    const password = input.scratch && (await secrets.get(systemPasswordSecret(input.scratch.uid, user)));
-    if (password === null) return retry(`the password of ${user} is missing`);
-    const request = { ...command, as: { user, db: 'admin', password } };
+    const as = input.scratch && (await findSystemLogin(secrets, input.scratch.uid, 'databaseAdmin'));
+    if (as === null) return retry('the password of databaseAdmin is missing');
+    const request = { ...command, as };
     const outcome = await agents.run({ host, serviceId }, request, {
       timeoutMillis: COMMAND_LIMIT,
       stepId: randomUUID(),

@@ -6,7 +6,7 @@ import { asBelayError, BelayError, malformed } from '../../../base/error.ts';
 import { formatDuration } from '../../../base/units.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
-import { systemPasswordSecret } from '../../../mongodb/effects/core/names.ts';
+import { findSystemLogin } from '../../../mongodb/effects/core/systemLogin.ts';
 import { SAMPLE_INTERVAL } from '../../../protocol/monitor.ts';
 import { type MemberOp, operationText } from '../../../protocol/queries.ts';
 import type { AuditEntry } from '../../auth/auditLog.ts';
@@ -74,8 +74,7 @@ export async function kill(
     throw malformed('an operation id looks like orders-0:4711:9f2c1a', fix);
   const member = memberNamed(members, database, name);
   const { host, serviceId } = refOf(member);
-  const password = member.role === 'router' ? await deps.secrets.get(systemPasswordSecret(uid, ADMIN)) : null;
-  const login = password && { user: ADMIN, db: 'admin', password };
+  const login = member.role === 'router' ? await findSystemLogin(deps.secrets, uid, ADMIN) : null;
   // The id is part of the target, because the detail is replaced if the outcome is unknown.
   audit({ target: `MongoDB/${database}/${fullId}` });
   try {
