@@ -2,11 +2,13 @@
  * A member's backup goal, jobs and facts: the fields that all methods share, and the list of each method's own fields.
  * src/channel/released/ has the names under which they travel. Times are Unix milliseconds.
  */
+
 import { z } from 'zod';
 import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { archiveFacts, archiveGoal } from './archive.ts';
 import { BACKUP_STATES, backupInfo } from './backupInfo.ts';
 import { comparisonFacts } from './comparison.ts';
+import { lastRestore } from './dataDirectory.ts';
 import { type ExistingPbm, pbmCommands } from './pbm/commands.ts';
 import { pbmFactsFields, pbmGoalFields, pbmJobs } from './pbm/contract.ts';
 import { clusterSettings } from './recordedSettings.ts';
@@ -30,6 +32,8 @@ export const backupGoal = object({
   archive: archiveGoal.exactOptional(),
   previousArchive: archiveGoal.exactOptional(),
   moreArchives: list(archiveGoal).exactOptional(),
+  /** Absent if the database has never been restored. */
+  restored: lastRestore.exactOptional(),
   ...pbmGoalFields,
 });
 export type BackupGoal = z.output<typeof backupGoal>;

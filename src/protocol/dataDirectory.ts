@@ -60,6 +60,10 @@ export const dataFacts = object({
 });
 export type DataFacts = z.output<typeof dataFacts>;
 
+/** When the last restore or undo of the whole database happened, and the epoch of the last switch. */
+export const lastRestore = object({ at: time, epoch: number });
+export type LastRestore = z.output<typeof lastRestore>;
+
 export const dataDirectoryCommands = {
   /** Deletes directories that are set aside. Refused after another switch. Needs no running process. */
   discardData: { epoch: z.int(), directories: list(z.int()) },

@@ -28,6 +28,7 @@ import {
   unchecked,
   union,
 } from './schema.ts';
+import { withholding } from './serving.ts';
 import { stuckWorkFacts } from './stuckWork.ts';
 import { majorityWrites, slownessFacts } from './writes.ts';
 
@@ -380,6 +381,8 @@ export const memberFacts = object({
   backup: backupFacts.exactOptional(),
   recoveries: list(recoveryReport).exactOptional(),
   data: dataFacts.exactOptional(),
+  /** Present while the agent runs no member on the data directory in use. */
+  withheld: withholding.exactOptional(),
   /** The damaged files of the data directory in use. Absent if there are none. */
   damagedFiles: list(damagedFile, MAX_DAMAGED_FILES).exactOptional(),
   expiry: expiryFacts.exactOptional(),

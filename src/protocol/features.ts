@@ -6,23 +6,20 @@ import { fieldNames } from '../base/records.ts';
 import type { HostFacts, MemberFacts } from './facts.ts';
 
 /** A current agent reports these names with its host and with each member. Each text completes "the agent on HOST cannot". */
-const LIMITATIONS = {} as const;
+const LIMITATIONS = {
+  /** Includes stopping a member that has started on outdated data, without a control plane. */
+  withholding: 'stop a member whose data must not be served',
+} as const;
 
 export type Feature = keyof typeof LIMITATIONS;
 export const FEATURES: readonly Feature[] = fieldNames(LIMITATIONS);
 
 type Report = Pick<HostFacts | MemberFacts, 'features'> | null | undefined;
 
-/**
- * The agent has sent a report and is known not to have the feature.
- * @public Unused while the table is empty.
- */
+/** The agent has sent a report and is known not to have the feature. */
 export const lacks = (report: Report, feature: Feature): boolean =>
   report != null && !report.features.includes(feature);
 
-/**
- * Says what the agent on a host cannot do without the feature, and what the user can do about it.
- * @public Unused while the table is empty.
- */
+/** Says what the agent on a host cannot do without the feature, and what the user can do about it. */
 export const upgradeAdvice = (host: string | null, feature: Feature): string =>
   `the agent on ${host} cannot ${LIMITATIONS[feature]}; upgrade it`;

@@ -34,6 +34,7 @@ import {
   unchecked,
   union,
 } from './schema.ts';
+import { servingCommands } from './serving.ts';
 import { settingsCommands } from './settings.ts';
 import { shardRemovalCommands } from './shardRemoval.ts';
 
@@ -253,6 +254,7 @@ export const memberCommand = union('kind', {
   ...dataDirectoryCommands,
   ...comparisonCommands,
   ...forkCommands,
+  ...servingCommands,
   ...recoveryCommands,
   setTtls: setTtlsFields,
   ...migrationCommands,

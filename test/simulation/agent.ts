@@ -10,6 +10,7 @@ import { Supervisor } from '../../src/agent/core/process/supervisor.ts';
 import { isRepairCommand, runRepair } from '../../src/agent/features/commands/repair.ts';
 import { Operations } from '../../src/agent/features/hostOperations/operations.ts';
 import { CommandQueue } from '../../src/agent/member/commandQueue.ts';
+import { WithheldData } from '../../src/agent/member/withheldData.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { equalValues } from '../../src/base/equal.ts';
 import { BelayError } from '../../src/base/error.ts';
@@ -33,6 +34,7 @@ import { noServer, runCommand } from './commands.ts';
 import { dataFacts, mustSwitch, switchDirectory } from './dataDirectories.ts';
 import { applySettings } from './extended/settings.ts';
 import { MemberBackups } from './extended/snapshots.ts';
+import { mongodOf } from './groundTruth.ts';
 import { foreignVolume, servicesOn } from './inventory.ts';
 import type { Machine, Run, Volume } from './machine.ts';
 import { inDoubt, isQuiet, type Lags, readDatabase } from './observer.ts';
@@ -59,6 +61,7 @@ interface Member {
   readonly commands: CommandQueue;
   readonly backups: MemberBackups | undefined;
   readonly seeds: SeedJobs;
+  readonly withheld: WithheldData;
   goal: Goal['kind'];
   startup: Startup | null;
   database: DatabaseFacts | null;
@@ -161,6 +164,8 @@ export class Agent {
           record,
           why: goal === 'run' ? 'restart' : goal,
         });
+        // The agent forces this shutdown, so the member neither hands over nor quiesces.
+        if (member.withheld.mark !== null) run.process.kill();
       },
     });
     const changed = (): void => this.#changed(serviceId);
@@ -170,6 +175,7 @@ export class Agent {
     const member: Member = {
       backups: storage && new MemberBackups({ machine, storage, serviceId, clock: this.#clock, changed }),
       seeds: new SeedJobs({ machine, serviceId, clock: this.#clock, changed }),
+      withheld: this.#withheldData(serviceId),
       serviceId,
       supervisor,
       lags: new Map(),
@@ -183,10 +189,26 @@ export class Agent {
       reported: null,
     };
     this.#members.set(serviceId, member);
+    member.withheld.open();
     supervisor.adopt();
     if (supervisor.pid !== null) timeline.after(1, () => this.processChanged(serviceId));
     this.#reload(member, false);
     return member;
+  }
+
+  #withheldData(serviceId: string): WithheldData {
+    const store = (mark: string | null): void =>
+      void Object.assign(this.#volumeOf({ serviceId })?.data ?? {}, { mark });
+    return new WithheldData({
+      file: {
+        read: () => this.#volumeOf({ serviceId })?.data.mark ?? null,
+        write: store,
+        remove: () => store(null),
+      },
+      epoch: () => (mustSwitch(this.#machine, serviceId) ? null : dataFacts(this.#machine, serviceId).epoch),
+      beforeServing: async () => {},
+      changed: () => this.serviceChanged(serviceId),
+    });
   }
 
   serviceChanged(serviceId: string): void {
@@ -214,8 +236,12 @@ export class Agent {
     const foreign = member.foreign ?? foreignVolume(this.#machine, record);
     if (foreign !== null && !mustSwitch(this.#machine, record.id))
       return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
+    const { mark } = member.withheld;
+    if (mark !== null && !mustSwitch(this.#machine, record.id))
+      return { kind: 'refused', code: mark.code, message: mark.message, configVersion };
     const prepare = async (): Promise<string> => {
       switchDirectory(this.#machine, record, goalConfig.data);
+      member.withheld.clear();
       const data = this.#volumeOf(member)?.data;
       if (data === undefined || (goalConfig.data?.existing && data.config === null))
         throw new BelayError('VolumeNotFound', `volume ${record.volumeId} is missing`);
@@ -303,7 +329,12 @@ export class Agent {
     this.#identify(member, facts.replicaSetId, facts.setName, goalConfig);
     if (run.process.kind !== 'router') this.#noteRun(member, facts.binaryVersion);
     const majorityWrites = run.process.kind === 'mongod' && stalledWrites(run.process, this.#machine.env);
-    this.#show(member, majorityWrites ? { ...facts, majorityWrites } : facts);
+    const appliedTerm = this.#machine.env.followsHistories && mongodOf(run)?.data.last.op?.t;
+    this.#show(member, {
+      ...facts,
+      ...(majorityWrites && { majorityWrites }),
+      ...(appliedTerm && appliedTerm > 0 && { appliedTerm }),
+    });
     member.supervisor.confirm();
     const quiet = isQuiet(facts) || isRouterQuiet(facts) ? STATUS_CAP : member.pace;
     member.pace = Math.min(STATUS_CAP, member.pace * 1.5);
@@ -369,12 +400,14 @@ export class Agent {
     return { clusterUid: record.owner?.clusterUid ?? null, facts: this.#facts(member) };
   }
 
-  #facts({ serviceId, supervisor, database, backups, seeds }: Member): MemberFacts {
+  #facts({ serviceId, supervisor, database, backups, seeds, withheld }: Member): MemberFacts {
     const run = this.#machine.runs.get(serviceId) ?? null;
     const { facts: process, configVersion, configError } = supervisor;
     const silent: DatabaseFacts = { kind: 'unreachable', message: 'its port does not answer yet' };
     return {
-      features: [],
+      features: ['withholding'],
+      ...withheld.facts,
+      ...(this.#machine.env.followsHistories && this.#assigned(serviceId)),
       ...(this.#disk &&
         this.#machine.disk.goalConfigs.get(serviceId)?.product === 'mongod' && { disk: this.#disk.facts }),
       serviceId,
@@ -390,6 +423,13 @@ export class Agent {
       incarnation: this.session,
       ...(backups && { ...backups.facts, ...seeds.facts }),
     };
+  }
+
+  #assigned(serviceId: string): Pick<MemberFacts, 'assigned'> {
+    const config = this.#machine.disk.goalConfigs.get(serviceId);
+    if (config === undefined) return {};
+    const { version, configVersion, hash: configHash, tlsMode, cacheGb, restartToken } = config;
+    return { assigned: { version, configVersion, configHash, tlsMode, cacheGb, restartToken } };
   }
 
   #changed(serviceId: string): void {
@@ -436,6 +476,7 @@ export class Agent {
         member.commands.forget('rotateCertificates');
       }
       this.#reload(member, fresh);
+      if (this.#machine.env.followsHistories) this.#changed(serviceId);
     });
   }
 
@@ -444,6 +485,8 @@ export class Agent {
       const member = this.#member(serviceId);
       const seeding = member.seeds.run(command);
       if (seeding !== null) return Promise.resolve(seeding);
+      if (command.kind === 'withholdData' || command.kind === 'serveData')
+        return member.withheld.run(command);
       if (isBackupCommand(command) && member.backups)
         return this.#runBackup(serviceId, member.backups, command, options);
       if (isRepairCommand(command)) {
@@ -540,6 +583,7 @@ export class Agent {
       alive: () => open && !signal.aborted && !(this.#dead && command.kind === 'switchover'),
       reaches,
       newSetId: this.#hooks.newSetId,
+      followsHistories: this.#machine.env.followsHistories,
     };
     if (process.kind === 'router')
       runRouterCommand({ ...context, router: process, listening }, command, finish);

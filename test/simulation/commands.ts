@@ -8,6 +8,7 @@ import { refused, whenStale } from '../../src/agent/core/database/refusals.ts';
 import { isInstalled, termOf } from '../../src/agent/features/commands/members.ts';
 import { sameRefs, sameRole } from '../../src/agent/features/commands/users.ts';
 import { Secret } from '../../src/base/secret.ts';
+import { SECOND } from '../../src/base/units.ts';
 import type { ReplSetConfig } from '../../src/protocol/facts.ts';
 import type { CommandOutcome, Login, ManagedUser, MemberCommand } from '../../src/protocol/goalConfig.ts';
 import type { Change, StoredUser } from './data.ts';
@@ -24,6 +25,7 @@ export interface CommandContext {
   /** Whether this member's host reaches another member. */
   readonly reaches: (host: string) => boolean;
   readonly newSetId: () => string;
+  readonly followsHistories?: boolean | undefined;
 }
 type Done = (outcome: CommandOutcome) => void;
 type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
@@ -68,7 +70,14 @@ export function runCommand(context: CommandContext, command: MemberCommand, end:
       reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: KEYFILE }, end);
       return;
     case 'reopenReplicaSet':
-      reopen(context, command.remove, end);
+      if (
+        context.followsHistories &&
+        context.mongod.writable &&
+        context.mongod.machine.term < command.epoch
+      ) {
+        context.mongod.raiseTerm(command.epoch);
+        context.timeline.after(SECOND, () => reopen(context, command.remove, end));
+      } else reopen(context, command.remove, end);
       return;
     case 'verifyLogin':
       end(login(context.mongod, command.as) ?? done());

@@ -59,6 +59,8 @@ export class DataDirectory {
   vote: { readonly term: number; readonly candidate: number } | null = null;
   cloning = false;
   corrupt = false;
+  /** The agent's file that keeps a member from running on the directory. */
+  mark: string | null = null;
   /** It began as the copy of a snapshot. */
   seeded = false;
   rbid = 1;

@@ -16,6 +16,7 @@ interface Options {
   readonly maintained?: boolean;
   readonly damaged?: boolean;
   readonly seeded?: boolean;
+  readonly returning?: boolean;
   readonly archive?: boolean;
   readonly trace?: boolean;
 }
@@ -31,6 +32,7 @@ const options = new Command('npm run sim --')
   .option('--damaged', 'damage a database that has backups, and follow the advice in its status')
   .option('--seeded', 'seed new and resynced members from a snapshot')
   .option('--archive', 'simulate a recovery window on two storages')
+  .option('--returning', 'bring a failed site and old volumes back')
   .option('--trace', 'print the scenario and every event of a single seed')
   .parse()
   .opts<Options>();
@@ -43,7 +45,8 @@ function positive(text: string): number {
   return Number(text);
 }
 
-function kindOf({ sharded, maintained, damaged, parallel, archive }: Options): SeedKind {
+function kindOf({ sharded, maintained, damaged, parallel, archive, returning }: Options): SeedKind {
+  if (returning) return 'returning';
   if (archive) return 'archive';
   if (parallel) return 'parallel';
   if (damaged) return sharded ? 'damagedSharded' : 'damaged';

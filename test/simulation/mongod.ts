@@ -48,6 +48,8 @@ export interface Environment {
   /** Partitions between processes, in addition to those between hosts. */
   readonly partitions: Set<(a: string, b: string) => boolean>;
   readonly rng: Rng;
+  /** The agents raise election terms, and report their member's stored config and the term of its last write. */
+  readonly followsHistories?: boolean | undefined;
   /** Called with the outputs of every step of any member. */
   readonly watch: (mongod: Mongod, outputs: readonly Output[]) => void;
   /** How long an initial sync copies, and whether it fails. */
@@ -292,6 +294,21 @@ export class Mongod {
       return;
     }
     this.#ask(answer, (id) => ({ kind: 'command', id, command }));
+  }
+
+  /** Adopts a higher term as from a peer's request, and stands for election in it. */
+  raiseTerm(term: number): void {
+    const { setName } = this.options;
+    const ballot = {
+      setName,
+      term,
+      candidateIndex: -1,
+      configVersion: -1,
+      configTerm: -1,
+      lastApplied: null,
+    };
+    this.#receive({ kind: 'vote', dryRun: true, ...ballot }, () => {});
+    this.#env.timeline.after(100, () => this.#receive({ kind: 'stepUp', skipDryRun: false }, () => {}));
   }
 
   /** A majority write. A member that is not primary refuses it. */

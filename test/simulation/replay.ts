@@ -6,6 +6,7 @@ const FLAGS: Readonly<Record<SeedKind, string>> = {
   maintained: ' --maintained',
   maintainedSharded: ' --sharded --maintained',
   archive: ' --archive',
+  returning: ' --returning',
   seeded: ' --seeded',
   parallel: ' --parallel',
   damaged: ' --damaged',

@@ -79,7 +79,7 @@ export interface RunResult {
 }
 
 /** Runs one seed. A violated invariant is part of the result; a failure of the simulation itself is thrown. */
-export async function runSeed(seed: number, kind: RunKind): Promise<RunResult> {
+export async function runSeed(seed: number, kind: Exclude<RunKind, 'returning'>): Promise<RunResult> {
   if (kind === 'damaged' || kind === 'damagedSharded') return runDamage(seed, kind === 'damagedSharded');
   const scenario = drawScenario(seed, kind);
   const run = new Run(scenario);

@@ -45,7 +45,7 @@ export interface ShardedPlan {
 export type ScenarioKind =
   'replicaSets' | 'seeded' | 'sharded' | 'maintained' | 'maintainedSharded' | 'parallel';
 
-export type RunKind = ScenarioKind | 'damaged' | 'damagedSharded';
+export type RunKind = ScenarioKind | 'damaged' | 'damagedSharded' | 'returning';
 
 export interface Scenario {
   readonly kind: ScenarioKind;

@@ -49,6 +49,7 @@ export interface SimulationOptions {
   readonly planes: number;
   /** The agents support snapshots, run-time settings and switchovers. */
   readonly extended?: boolean;
+  readonly followsHistories?: boolean;
   readonly measuresDisks?: boolean | undefined;
   readonly faultModel: (sim: Simulation) => FaultModel;
 }
@@ -111,7 +112,7 @@ export class Simulation {
     };
     this.userStore = openMemoryStore({ clock, disk: this.installation.disk, makeUid });
     this.faultModel = options.faultModel(this);
-    const env = this.#environment();
+    const env = { ...this.#environment(), followsHistories: options.followsHistories };
     for (const { name, versions } of hosts) {
       const rng = this.rng.fork(`host ${name}`);
       this.machines.set(

@@ -229,11 +229,17 @@ export class Stack {
     return child;
   }
 
+  /** Starts an agent that has joined, and does not wait for a control plane. */
+  restartAgent(name: string): void {
+    this.#endSilence(name);
+    this.agents.set(name, this.#restartAgent.get(name)!());
+  }
+
   /** Replaces a release with today's code. The agents start first, because the control plane refuses the old ones. */
   async upgrade(options: ServerStart = {}): Promise<void> {
     await Promise.all([this.server.process, ...this.agents.values()].map(terminate));
     this.executable = BELAY;
-    for (const [name, restart] of this.#restartAgent) this.agents.set(name, restart());
+    for (const name of this.#restartAgent.keys()) this.restartAgent(name);
     this.server = await this.startServer('server', options);
     for (const name of this.agents.keys()) await this.#untilConnected(name);
   }

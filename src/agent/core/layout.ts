@@ -45,8 +45,8 @@ export interface Layout {
 export const OWNER_FILE = 'owner.json';
 /** In a data directory: the list of its damaged files. */
 export const DAMAGE_FILE = 'belay-damage.json';
-/** The file in a data directory that says why no member may run on it. */
-export const SUPERSEDED_FILE = 'belay-superseded.txt';
+/** The file in a data directory that says why no member may run on it. An agent of 0.8.0 obeys a file of this name. */
+export const WITHHELD_FILE = 'belay-superseded.txt';
 
 /** The paths below a data folder; makes the folders. */
 export function openLayout(dataDir: string): Layout {

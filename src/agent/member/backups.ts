@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asBelayError } from '../../base/error.ts';
 import { decode, reveal } from '../../channel/wire.ts';
-import { archivesIn } from '../../protocol/archive.ts';
 import {
   BACKUPS_NOT_ENABLED,
   type BackupCommand,
@@ -15,7 +14,6 @@ import {
   STALE_BACKUP_GOAL,
 } from '../../protocol/backups.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
-import type { StorageTarget } from '../../protocol/storage.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../core/database/commandContext.ts';
 import type { BackupMember, BackupMethod, MemberStop } from '../features/backup/method.ts';
@@ -63,8 +61,8 @@ export class MemberBackups {
     return this.#session === null ? {} : { backup: this.#session.facts };
   }
 
-  get archiveStorages(): readonly StorageTarget[] {
-    return archivesIn(this.#goal ?? undefined).map(({ storage }) => storage);
+  get goal(): BackupGoal | null {
+    return this.#goal;
   }
 
   redact(text: string): string {
@@ -131,7 +129,7 @@ export class MemberBackups {
     await Promise.all(this.#methods.map((method) => method.stop?.(this.#session)));
   }
 
-  /** Stops the methods and forgets the goal and the jobs, which belong to the data that is being set aside. */
+  /** Stops the methods and forgets the goal and the jobs, which belong to a history that the member leaves. */
   async reset(): Promise<void> {
     this.#resetting = true;
     try {

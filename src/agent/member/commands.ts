@@ -24,10 +24,12 @@ import type { MemberContext } from './context.ts';
 import type { MemberData } from './data.ts';
 import { runCommand } from './databaseCommands.ts';
 import type { MemberFeatures } from './features.ts';
+import type { WithheldData } from './withheldData.ts';
 
 interface Parts extends MemberContext, MemberFeatures {
   readonly observer: Observer;
   readonly data: MemberData;
+  readonly withheld: WithheldData;
   readonly facts: () => MemberFacts;
   readonly check: (precondition: Precondition) => Promise<void>;
 }
@@ -52,6 +54,8 @@ export class MemberCommands {
     if (isMigrationCommand(command)) return Promise.resolve(this.#parts.migration.run(command));
     if (isRepairCommand(command)) return this.#repair(command, options);
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);
+    if (command.kind === 'withholdData' || command.kind === 'serveData')
+      return this.#parts.withheld.run(command);
     if (command.kind === 'compareVolume') return data.compare(command);
     if (command.kind === 'saveAbandoned') return this.#parts.archivedWrites.poll(command);
     if (command.kind === 'setExpiry') return this.#setExpiry(command);

@@ -1,19 +1,18 @@
 /** Keeps a member on the data directory that its config names. */
 
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import type { CompareVolumeCommand } from '../../protocol/comparison.ts';
 import type { DataFacts, DiscardDataCommand } from '../../protocol/dataDirectory.ts';
-import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { bounded } from '../../system/clock.ts';
-import { readText } from '../../system/files.ts';
+import { atomicWrite, readText } from '../../system/files.ts';
 import { commandLine, identify, isAlive } from '../../system/procfs.ts';
 import { done } from '../core/database/commandContext.ts';
 import { disablePasswords } from '../core/database/disabledPasswords.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../core/database/mongo.ts';
-import { findNewerGeneration } from '../core/database/superseded.ts';
 import {
   discardDirectory,
   finishSwitch,
@@ -24,17 +23,18 @@ import {
 } from '../core/host/dataDirectories.ts';
 import { sameOwner } from '../core/host/inventory.ts';
 import { preserveData } from '../core/host/preserved.ts';
+import { WITHHELD_FILE } from '../core/layout.ts';
 import { STOP_POLL, STOP_TIMEOUT } from '../core/limits.ts';
 import { signal } from '../core/process/launch.ts';
 import { VolumeComparison } from '../features/backup/comparison/volumeComparison.ts';
 import { editOffline } from '../jobs/offlineEdit.ts';
 import type { MemberContext } from './context.ts';
+import type { MarkFile } from './withheldData.ts';
 
 export class MemberData {
   facts: DataFacts = { epoch: 0, directory: 0, generation: 0, setAside: [] };
   readonly #context: MemberContext;
   readonly #comparison: VolumeComparison;
-  #askingPeers = false;
 
   constructor(context: MemberContext) {
     this.#context = context;
@@ -48,6 +48,17 @@ export class MemberData {
     const facts = readDataFacts(inventory.volumePaths(service.volumeId), inventory.volume(service.volumeId));
     // A volume that is lost after a switch must not be recreated by repeating that switch.
     this.facts = { ...facts, epoch: Math.max(facts.epoch, service.dataEpoch ?? 0) };
+  }
+
+  /** The file that says why no member may run on the data directory in use. */
+  get markFile(): MarkFile {
+    const { inventory, service } = this.#context;
+    const path = (): string => join(inventory.dataPath(service()?.volumeId ?? ''), WITHHELD_FILE);
+    return {
+      read: () => readText(path()),
+      write: (text) => atomicWrite(path(), text),
+      remove: () => rmSync(path(), { force: true }),
+    };
   }
 
   mustSwitch(config: MemberGoalConfig | null): boolean {
@@ -118,17 +129,6 @@ export class MemberData {
       if (this.facts.setAside.includes(directory)) await discardDirectory(paths, directory);
     this.refresh();
     return done();
-  }
-
-  /** Why the member must stop because a restore has replaced its data; otherwise null. */
-  async supersededBy(config: MemberGoalConfig, database: DatabaseFacts | null): Promise<string | null> {
-    if (this.#askingPeers || this.mustSwitch(config)) return null;
-    this.#askingPeers = true;
-    const peer = await findNewerGeneration(config, database, this.#context.clock).catch(() => undefined);
-    this.#askingPeers = false;
-    return peer === undefined
-      ? null
-      : `a restore has replaced its data, as ${peer} shows; it waits for a new configuration`;
   }
 
   /** A clean shutdown without the quiesce period and the step-down that SIGTERM would wait for. */

@@ -1,12 +1,9 @@
 /** Records whose data a member's volume holds, and stops a member that runs on other data. */
 
 import { seriesOf } from '../../model/index.ts';
-import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { MemberContext } from './context.ts';
-import type { MemberData } from './data.ts';
 
 interface Options extends MemberContext {
-  readonly data: MemberData;
   /** `refusal` has been set. */
   readonly refused: () => void;
 }
@@ -60,13 +57,6 @@ export class DataIdentity {
     }
     inventory.noteReplicaSet(service.volumeId, replicaSetId);
     this.#replicaSetId = replicaSetId;
-  }
-
-  /** Refuses data that a restore has replaced on the other members. */
-  async checkGeneration(database: DatabaseFacts | null): Promise<void> {
-    const config = this.#options.config();
-    const reason = config && (await this.#options.data.supersededBy(config, database));
-    if (reason !== null && config === this.#options.config()) this.#refuse(reason);
   }
 
   #refuse(message: string): void {

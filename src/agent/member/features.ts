@@ -40,6 +40,7 @@ interface Parts {
   readonly resources: ProcessResources;
   /** Called when a backup method no longer keeps mongod stopped. */
   readonly released: () => void;
+  readonly backupsChanged: () => void;
 }
 
 const dataPathOf = ({ inventory, service }: MemberContext): string =>
@@ -111,7 +112,7 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
   };
 }
 
-function memberBackups(context: MemberContext, { process, released }: Parts): MemberBackups {
+function memberBackups(context: MemberContext, { process, released, backupsChanged }: Parts): MemberBackups {
   const { paths, executables, service, config, database, pid, restic, changed, log } = context;
   const dataPath = (): string => dataPathOf(context);
   return new MemberBackups({
@@ -122,7 +123,10 @@ function memberBackups(context: MemberContext, { process, released }: Parts): Me
     database,
     pid,
     restic,
-    changed,
+    changed: () => {
+      backupsChanged();
+      changed();
+    },
     log,
     directory: `${paths.folder}/${BACKUP_DIRECTORY}`,
     dataPath,

@@ -2,8 +2,8 @@
 
 import { decodeGoalConfig, encodeGoalConfig } from '../../channel/index.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
-import { SUPERSEDED } from '../../protocol/fork.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import type { Withholding } from '../../protocol/serving.ts';
 import { atomicWrite, PRIVATE, readJson, readText } from '../../system/files.ts';
 import { refuseHangingDisk } from '../../system/hangingDisks.ts';
 import { withSizedCache } from '../core/config/containerMemory.ts';
@@ -23,7 +23,7 @@ interface MemberGoalOptions extends MemberContext {
   /** Why the data on the volume is not this member's, or null. */
   readonly refusal: () => string | null;
   /** Why the data is of a history that its replica set has left, or null. */
-  readonly supersession: () => string | null;
+  readonly withheld: () => Withholding | null;
   /** Called after `config` has replaced `previous`. It is `fresh` unless it repeats the stored one. */
   readonly accepted: (config: MemberGoalConfig, previous: MemberGoalConfig | null, fresh: boolean) => void;
   /** Readies the data directory for a start. Throws if the process must not start. */
@@ -88,8 +88,9 @@ export class MemberGoal {
     const foreign = this.#options.refusal() ?? (volume?.code === 'ForeignData' ? volume.message : null);
     // A missing volume is checked again before each start.
     if (foreign !== null) return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
-    const superseded = this.#options.data.mustSwitch(config) ? null : this.#options.supersession();
-    if (superseded !== null) return { kind: 'refused', code: SUPERSEDED, message: superseded, configVersion };
+    const withheld = this.#options.data.mustSwitch(config) ? null : this.#options.withheld();
+    if (withheld !== null)
+      return { kind: 'refused', code: withheld.code, message: withheld.message, configVersion };
     return { kind: 'run', plan: this.#plan(config, record, record.version) };
   }
 

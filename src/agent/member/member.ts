@@ -9,6 +9,7 @@ import type { MemberItem } from '../../channel/index.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { type Precondition, requireUnchanged } from '../../protocol/precondition.ts';
+import { REPLACED } from '../../protocol/serving.ts';
 import { bounded } from '../../system/clock.ts';
 import { isOnHangingDisk } from '../../system/hangingDisks.ts';
 import { rotateLog, truncateLog } from '../../system/logRotation.ts';
@@ -27,10 +28,11 @@ import { MemberDisk } from './disk.ts';
 import { type MemberFeatures, memberFeatures } from './features.ts';
 import { redactSecrets } from './files.ts';
 import { MemberGoal } from './goal.ts';
+import { HistoryWatch } from './historyWatch.ts';
 import { MemberMonitoring } from './monitoring.ts';
 import { MemberProcess } from './process.ts';
 import { endWork, type StoppingMember, stopProcess } from './shutdown.ts';
-import { Supersession } from './supersession.ts';
+import { WithheldData } from './withheldData.ts';
 
 export class Member {
   readonly process: MemberProcess;
@@ -43,7 +45,8 @@ export class Member {
   readonly #disk: MemberDisk;
   readonly #addresses: MemberAddresses;
   readonly #identity: DataIdentity;
-  readonly #supersession: Supersession;
+  readonly #withheld: WithheldData;
+  readonly #histories: HistoryWatch;
   readonly #firstElection: FirstElection;
   /** The last config before a switch of data directories, whose credentials the process accepts. */
   #outgoing: MemberGoalConfig | null = null;
@@ -58,11 +61,28 @@ export class Member {
     this.#data = data;
     this.#disk = new MemberDisk(context);
     this.#firstElection = new FirstElection(context.clock, context.log);
-    this.#identity = new DataIdentity({ ...context, data, refused: () => this.reload(false) });
-    this.#supersession = new Supersession({
+    this.#identity = new DataIdentity({ ...context, refused: () => this.reload(false) });
+    this.#withheld = new WithheldData({
+      file: data.markFile,
+      epoch: () => (data.mustSwitch(context.config()) ? null : data.facts.epoch),
+      beforeServing: () => {
+        this.#firstElection.expect();
+        return this.features.backups.reset();
+      },
+      changed: () => {
+        this.reload(true);
+        context.changed();
+      },
+    });
+    this.#histories = new HistoryWatch({
       ...context,
-      storages: () => this.features.backups.archiveStorages,
-      refused: () => this.reload(false),
+      servingConfig: () => (data.mustSwitch(context.config()) ? null : context.servingConfig()),
+      backups: () => this.features.backups,
+      withheld: this.#withheld,
+      hasStarted: () => {
+        const { facts } = this.process.supervisor;
+        return facts.kind === 'running' && !facts.adopted;
+      },
     });
     this.#addresses = new MemberAddresses(context, () => this.process.supervisor.restart());
     this.#goal = new MemberGoal({
@@ -71,7 +91,7 @@ export class Member {
       addresses: this.#addresses,
       leaving: () => this.process.supervisor.leaving,
       refusal: () => this.#identity.refusal,
-      supersession: () => this.#supersession.reason,
+      withheld: () => this.#withheld.mark,
       accepted: (config, previous, fresh) => this.#follow(config, previous, fresh),
       prepareData: (config, mongod) => this.#prepareData(config, mongod),
     });
@@ -86,8 +106,10 @@ export class Member {
       identified: (replicaSetId) => this.#identity.checkSetId(replicaSetId),
       databaseChanged: () => this.#databaseChanged(),
       beforeMongodStops: () => this.#beforeMongodStops(),
-      shutDownOutgoing: () =>
-        this.#outgoing && context.ownsPort(this.#outgoing) ? data.shutDown(this.#outgoing) : undefined,
+      shutDownOutgoing: () => {
+        const running = this.#outgoing ?? (this.#withheld.mark && this.process.running);
+        return running && context.ownsPort(running) ? data.shutDown(running) : undefined;
+      },
       redact: (text) => this.redact(text),
       diskHungWith: (pid) => this.#disk.hungWith(pid),
     });
@@ -97,6 +119,7 @@ export class Member {
       process: this.process,
       resources: this.monitoring.resources,
       released: () => this.reload(true),
+      backupsChanged: () => this.#histories.look(),
     });
     const { observer } = this.process;
     this.commands = new MemberCommands({
@@ -104,6 +127,7 @@ export class Member {
       ...this.features,
       data,
       observer,
+      withheld: this.#withheld,
       facts: () => this.facts,
       check: (precondition) => this.check(precondition),
     });
@@ -143,7 +167,7 @@ export class Member {
       this.#resumingSince = clock.now();
     this.look();
     this.#identity.open();
-    this.#supersession.open();
+    this.#withheld.open();
     this.#data.refresh();
     this.features.backups.open();
     this.features.recoveries.open();
@@ -185,6 +209,7 @@ export class Member {
       ...(this.#resumingSince !== null && { resumingSince: this.#resumingSince }),
       ...(work.facts && { work: work.facts }),
       data: this.#data.facts,
+      ...this.#withheld.facts,
       recoveries: recoveries.reports,
     };
   }
@@ -232,10 +257,13 @@ export class Member {
     if (this.#data.mustSwitch(config)) this.#outgoing ??= previous;
     this.process.shutdownTimeoutMillis = config.shutdownTimeoutMillis;
     if (fresh) this.#identity.refusal = null;
+    if (fresh && this.#withheld.mark?.code === REPLACED && !this.#data.mustSwitch(config))
+      this.#withheld.clear();
     // The certificates may have changed, so a repeated step must load them again.
     if (fresh) this.commands.forget('rotateCertificates');
     this.reload(fresh);
     if (fresh) void this.features.expiry.apply();
+    this.#context.changed();
   }
 
   /**
@@ -273,7 +301,8 @@ export class Member {
     this.#incarnation = randomUUID();
     await this.#data.prepare(config, mongod);
     this.#identity.switched();
-    this.#supersession.open();
+    // The control plane has chosen this directory, as in an undo, so an earlier mark in it no longer holds.
+    this.#withheld.clear();
     this.monitoring.integrity.switched();
     this.#context.warningsChanged();
     this.monitoring.volume.expireUsage();
@@ -285,8 +314,8 @@ export class Member {
     const isConnected = this.process.observer.client !== null;
     if (isConnected) await this.monitoring.diagnostics.beforeShutdown();
     const config = this.process.running;
-    // Data that a restore or a forced reconfiguration has replaced elsewhere does not continue the archive.
-    if (config === null || (this.#identity.refusal ?? this.#supersession.reason) !== null) return;
+    // Data that must not be served does not continue the archive either.
+    if (config === null || (this.#identity.refusal ?? this.#withheld.mark) !== null) return;
     await this.features.backups.beforeMongodStops({
       config,
       uncoordinated: this.#stopsUncoordinated,
@@ -317,8 +346,7 @@ export class Member {
       if (database.config) diagnostics.history.notePeers(database.config.members.map(({ host }) => host));
     }
     if (config && this.#identity.refusal === null) this.#firstElection.observe(config, database);
-    void this.#identity.checkGeneration(database);
-    this.#supersession.look();
+    this.#histories.look();
     if (client !== null && config?.role !== 'router') this.features.compaction.inherit(client);
     integrity.databaseChanged();
     this.#disk.follow();
@@ -333,7 +361,6 @@ export class Member {
   look(): void {
     const { database, changed, paths } = this.#context;
     const { volume, integrity, resources, stuckWork } = this.monitoring;
-    void this.#identity.checkGeneration(database());
     this.#addresses.look();
     volume.refresh();
     integrity.check();

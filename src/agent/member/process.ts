@@ -24,7 +24,7 @@ export interface ProcessHooks {
   readonly databaseChanged: () => void;
   /** Awaited before an orderly stop of a mongod. */
   readonly beforeMongodStops: () => Promise<void>;
-  /** Shuts down a process whose data directory is being replaced. Returns undefined for any other. */
+  /** Shuts down a process whose data is being replaced, or must not be served. Returns undefined for any other. */
   readonly shutDownOutgoing: () => Promise<void> | undefined;
   readonly redact: (text: string) => string;
   readonly diskHungWith: (pid: number) => boolean;

@@ -33,6 +33,7 @@ import { cannotCompare, SKIP_COMPARISON } from './protection/recovery/keptVolume
 import { ACCEPT_EMPTY_START, awaitsSearch } from './protection/recovery/ownData.ts';
 import { ACCEPT_INTERRUPTED } from './protection/restore/interrupted.ts';
 import { RESUME_EXPIRY } from './protection/restore/ttlExpiry.ts';
+import { ACCEPT_ABANDONED_DATA, setsWithOnlyAbandonedData } from './repair/operations/acceptAbandoned.ts';
 import { frozenTargets, KILL } from './repair/operations/kill.ts';
 import { MOVE } from './repair/operations/move.ts';
 import { REPLACE } from './repair/operations/replace.ts';
@@ -80,6 +81,8 @@ const RULES: OperationRules = {
     if (type === 'Replace' && capabilitiesOf(input.desired).externalRuntimes) return REPLACE_VOLUME;
     if (type === 'AcceptDataLoss' && input.state.restore?.interrupted) return ACCEPT_INTERRUPTED;
     if (type === 'AcceptDataLoss' && membersAwaitingConsent(input).length > 0) return ACCEPT_VOLUME_LOSS;
+    if (type === 'AcceptDataLoss' && setsWithOnlyAbandonedData(input).length > 0)
+      return ACCEPT_ABANDONED_DATA;
     if (type === 'AcceptDataLoss' && awaitsSearch(input)) return ACCEPT_EMPTY_START;
     if (type === 'AcceptDataLoss' && cannotCompare(input)) return SKIP_COMPARISON;
     if (type === 'ResumeExpiry' && request.spec.restore !== undefined) return SET_OMITTED_TTLS;

@@ -55,8 +55,7 @@ import { planBackups } from './protection/backup/plan.ts';
 import { planOmittedTtls } from './protection/collectionRestore/omittedTtls.ts';
 import { planCollectionRestores } from './protection/collectionRestore/progress.ts';
 import { planProofs } from './protection/proof/progress.ts';
-import { planKeptVolumes } from './protection/recovery/keptVolumes.ts';
-import { planOwnData } from './protection/recovery/ownData.ts';
+import { planOwnData, planServing } from './protection/recovery/serving.ts';
 import { planRehearsals } from './protection/rehearsal/progress.ts';
 import { planDataDirectories, planExpiry } from './protection/restore/dataSteps.ts';
 import { planActiveRestore, planClone, planQueuedRestore } from './protection/restore/planner.ts';
@@ -68,15 +67,17 @@ import { planDamagedFiles } from './repair/integrity.ts';
 import { planDamageReports, planKills, planRepairs } from './repair/planner.ts';
 import { planForkSearch } from './repair/superseded.ts';
 import { planHealth } from './repair/unhealthyMembers.ts';
+import { planWithholding } from './repair/withholding.ts';
 import { planSeeding } from './seeding/planner.ts';
 import { explainBlocks } from './status/advice/explain.ts';
 import { definitionOf } from './steps.ts';
 
 /**
- * Work that needs no healthy database, and that a broken one must not hide: following platform operations, protecting
- * the external members of an adoption, revoking public access, and deletion.
+ * Work that needs no healthy database, and that a broken one must not hide: stopping members whose data must not be served,
+ * following platform operations, protecting the external members of an adoption, revoking public access, and deletion.
  */
 const URGENT: readonly Planner[] = [
+  planWithholding,
   planPending,
   planAdoptionChecks,
   planBackupCleanup,
@@ -129,7 +130,7 @@ const START_MEMBERS: readonly Planner[] = [
   planOtherPort,
   planDeploy,
   planSuppliedCertificates,
-  planKeptVolumes,
+  planServing,
   planFirstPublish,
   planSeeding,
   planRepairsDuringBootstrap,

@@ -56,7 +56,9 @@ async function start(until = READY): Promise<void> {
 }
 
 function asApp<T>(work: (client: MongoClient) => Promise<T>): Promise<T> {
-  const client = new MongoClient('mongodb://app:a-long-password@db1:27017/?directConnection=true');
+  const client = new MongoClient(
+    'mongodb://app:a-long-password@db1:27017/?directConnection=true&serverSelectionTimeoutMS=5000',
+  );
   return work(client).finally(() => client.close());
 }
 
@@ -83,7 +85,8 @@ async function startOutdatedAndRun(words: string, ...flags: readonly string[]): 
   await start('belay restore create');
   expect(container.log).not.toContain(READY);
   const health = await output('health');
-  expect(health).toMatch(/^unhealthy: shop started from outdated data/);
+  expect(health).toMatch(/^unhealthy: shop is stopped, because it has outdated data/);
+  await expect.poll(() => items().catch(() => 'refused'), POLL).toBe('refused');
   const command = new RegExp(`belay (${words} .*)`).exec(health)?.[1]?.split(' ') ?? [];
   const result = await container.belay(...command, ...flags);
   expect(result.code, result.out).toBe(0);

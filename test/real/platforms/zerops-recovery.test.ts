@@ -1,8 +1,10 @@
 /** Lost containers and services, drills and routers on the fake Zerops. The control plane runs from the packed package. */
+
 import { execFileSync } from 'node:child_process';
 import { cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { runtimeName } from '../../../src/platforms/zerops/names.ts';
 import { applyS3Storage, Backups, documentOf, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -83,6 +85,32 @@ isolated('recovery on Zerops', import.meta.filename, () => {
     );
     expect(status).toMatchObject({ state: 'Succeeded' });
     await stack.until(() => fake.services.size === 2, 'the deletion of the scratch services');
+  });
+
+  test('a database that is created again starts no member until its earlier data is chosen', async () => {
+    const { stack } = site;
+    const s3 = await startS3({ address: '192.0.2.1' });
+    onTestFinished(() => s3.close());
+    await applyS3Storage(stack, s3, 'earlier');
+    const backup = { storage: 'earlier', schedules: PBM_SCHEDULES };
+    const again = await Database.create(stack, 'again', {
+      ...common,
+      type: 'ReplicaSet',
+      members: 1,
+      backup,
+    });
+    await write(again);
+    await new Backups(again).take('earlier');
+    await stack.run('delete', 'mongodb', 'again', '--yes');
+    await again.apply({});
+    expect(await again.blocked('DataSourceUnavailable')).toContain('has earlier data');
+    const { remedies = [], members } = (await again.status()) as MongoDBStatus;
+    expect(members.flatMap(({ state }) => state ?? [])).not.toContain('PRIMARY');
+    await stack.run(...(remedies[0]?.command ?? '').split(' ').slice(1), '--yes');
+    await again.ready();
+    await stack.untilPhase('again-app', 'Ready', 'default', 'mongodbusers');
+    expect(await again.countWrites()).toBe(1);
+    await again.delete();
   });
 
   test('A4.4 a member does not resume on a volume that has lost its data', async () => {

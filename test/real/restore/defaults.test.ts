@@ -19,10 +19,9 @@ let shop: Database;
 const run = (line: string): Promise<string> => stack.run(...line.split(' '));
 const statusOf = async (db: Database) => (await db.status()) as MongoDBStatus;
 
-async function untilRestorable(): Promise<void> {
+async function untilRestorable(db = shop): Promise<void> {
   const time = Date.now();
-  const reaches = async () =>
-    (await statusOf(shop)).backup?.restorable.some(({ to }) => Date.parse(to) > time);
+  const reaches = async () => (await statusOf(db)).backup?.restorable.some(({ to }) => Date.parse(to) > time);
   await stack.until(async () => (await reaches()) === true, 'a restorable range');
 }
 
@@ -33,13 +32,13 @@ async function expectRefusal(name: string): Promise<void> {
 }
 
 /** Returns the commands that the waiting database offers. */
-async function deleteAndApply(): Promise<readonly (readonly string[])[]> {
-  await shop.delete();
-  await stack.apply(user('shop'));
-  await shop.apply({});
-  expect(await shop.blocked('DataSourceUnavailable')).toContain('has earlier data');
-  expect(stack.mongods()).toEqual([]);
-  const { remedies = [] } = await statusOf(shop);
+async function deleteAndApply(db = shop): Promise<readonly (readonly string[])[]> {
+  await db.delete();
+  await stack.apply(user(db.name));
+  await db.apply({});
+  expect(await db.blocked('DataSourceUnavailable')).toContain('has earlier data');
+  const { remedies = [], members } = await statusOf(db);
+  expect(members.flatMap(({ serviceId }) => serviceId ?? [])).toEqual([]);
   expect(remedies.map(({ action }) => action)).toEqual(['RestoreBackup', 'AcceptDataLoss']);
   return remedies.map(({ command = '' }) => command.split(' ').slice(1));
 }
@@ -76,6 +75,27 @@ test('a database that is created again waits, and the first remedy returns its d
   await run('wait mongodbusers shop-app --for Ready --timeout 2m');
   expect(await contents(shop, 'shop-app')).toEqual({ 'shop.orders': range(100) });
   await untilRestorable();
+});
+
+test('a database that began as a clone waits too, and returns with its own data or as a new clone', async () => {
+  const live = await Database.create(stack, 'live', { ...SPEC, dataSource: { database: 'shop' } });
+  await insert(live, 'shop.own', range(5));
+  const again = async (): Promise<readonly (readonly string[])[]> => {
+    await untilRestorable(live);
+    return deleteAndApply(live);
+  };
+  const [recover = []] = await again();
+  await stack.run(...recover, '--yes');
+  await live.ready();
+  expect(await contents(live)).toEqual({ 'shop.orders': range(100), 'shop.own': range(5) });
+
+  const [, accept = []] = await again();
+  await stack.run(...accept);
+  await live.ready();
+  expect(await contents(live)).toEqual({ 'shop.orders': range(100) });
+  await untilRestorable(live);
+  expect((await statusOf(live)).conditions.map(({ type }) => type)).not.toContain('DataMissing');
+  await live.delete();
 });
 
 test('the second remedy starts it empty', async () => {

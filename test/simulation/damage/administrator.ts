@@ -99,6 +99,8 @@ export class Administrator {
         return this.request('Operation', { type: 'Resync', member });
       case 'ForceReconfig':
         return this.request('Operation', { type: action, acknowledge: 'LoseUnreplicatedWrites' });
+      case 'AcceptDataLoss':
+        return this.request('Operation', { type: action });
       case 'RestoreBackup':
         return this.request('Restore', { backup });
       case 'UndoRestore':

@@ -2,7 +2,7 @@
 
 import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { SUPERSEDED_FILE } from '../../../src/agent/core/layout.ts';
+import { WITHHELD_FILE } from '../../../src/agent/core/layout.ts';
 import { MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import { applyS3Storage } from '../backups.ts';
 import { killChild, processesOn } from '../hosts.ts';
@@ -98,7 +98,7 @@ function untilOldMembersStop(): Promise<void> {
     databases.filter(({ layout }) => layouts.includes(layout)).length;
   const leftOut = lostHosts.length * (count('equal', 'unequal') + 3 * count('sharded'));
   const marks = (host: string): readonly string[] =>
-    globSync(`${stack.agentDir(host)}/volumes/**/${SUPERSEDED_FILE}`);
+    globSync(`${stack.agentDir(host)}/volumes/**/${WITHHELD_FILE}`);
   return stack.until(
     () =>
       lostHosts.flatMap(marks).length === leftOut &&

@@ -140,6 +140,10 @@ export class Sites {
     this.stack.server = await this.#startServer(++this.#turn);
   }
 
+  async restartControlPlane(): Promise<void> {
+    this.stack.server = await this.#startServer(this.#turn);
+  }
+
   /** Waits until the former control plane says of a database that it is superseded. */
   untilSuperseded(database: string): Promise<void> {
     return this.stack.until(async () => {

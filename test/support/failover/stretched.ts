@@ -94,9 +94,13 @@ export class Stretched {
     return this.layout === 'unequal' || this.layout === 'sharded';
   }
 
+  firstWriteIn(site: string, after: Millis): Millis | undefined {
+    return this.#writers.get(site)?.firstAfter(after);
+  }
+
   /** Waits until a write is acknowledged in a site after a time, and returns when that was. */
   async untilWriteIn(site: string, after: Millis): Promise<Millis> {
-    const first = (): Millis | undefined => this.#writers.get(site)?.firstAfter(after);
+    const first = (): Millis | undefined => this.firstWriteIn(site, after);
     await this.db.stack.until(() => first() !== undefined, `a write to ${this.layout} in site ${site}`);
     return first()!;
   }

@@ -1,4 +1,5 @@
 /** A replica set with injectable faults, for planner tests. */
+
 import { expect } from 'vitest';
 import { seriesOf, type TlsMode } from '../../../src/model/index.ts';
 import type { Step } from '../../../src/mongodb/plan/core/decisions.ts';
@@ -16,6 +17,7 @@ import { plan } from '../../../src/mongodb/plan/plan.ts';
 import { applyOutcome, guard, predictStep, startStep } from '../../../src/mongodb/plan/steps.ts';
 import { advance } from '../../../src/mongodb/plan/updateState.ts';
 import type { DatabaseFacts, MemberStateName, ReplSetConfig } from '../../../src/protocol/facts.ts';
+import type { Withholding } from '../../../src/protocol/serving.ts';
 import type { CaInfo } from '../../../src/protocol/trust.ts';
 import { facts, running, seen } from './fixtures.ts';
 
@@ -133,14 +135,22 @@ export class Play {
       const newestRun = this.#answers(record);
       return { ...m, facts: { ...m.facts, configVersion, database, certificate, newestRun } };
     });
+    const marked = members.map((m, i) => {
+      const { data } = this.state.members[i] ?? {};
+      const withheld = this.#withheld.get(m.name);
+      const own = { ...(data && { data: { ...data, setAside: [] } }), ...(withheld && { withheld }) };
+      return { ...m, facts: m.facts && { ...m.facts, ...own } };
+    });
     const hosts = (this.hosts ?? o.hosts).map((h) => ({
       ...h,
       connected: h.connected && !this.lostHosts.has(h.name),
     }));
     const capabilities = { ...o.capabilities, diskGrowth: this.grows };
-    return { ...o, members, hosts, requests: this.requests, authority: this.authority, capabilities };
+    return { ...o, members: marked, hosts, requests: this.requests, authority: this.authority, capabilities };
   }
 
+  /** By member, why its agent withholds its data. */
+  readonly #withheld = new Map<string, Withholding>();
   /** The agent stores it on the volume. It never decreases. */
   readonly #ran = new Map<number, string>();
   #answers({ index, deployedVersion }: MemberState): string {
@@ -231,6 +241,9 @@ export class Play {
     }
     if (id in observed.operations)
       this.state = advance(state, desired, { ...before.observed, operations: observed.operations }, this.now);
+    if (step.kind === 'withholdData')
+      this.#withheld.set(step.member, { code: step.code, message: step.message });
+    if (step.kind === 'serveData' || step.kind === 'resetData') this.#withheld.delete(step.member);
     if (step.kind === 'setFcv') this.fcv = step.version;
     if (step.kind === 'stepDown') this.#stepDown(step.member);
     const modes = this.state.members.flatMap((m): TlsMode[] =>

@@ -435,7 +435,7 @@ export class Supervisor {
     const preparing = beforeShutdown?.();
     if (preparing) await preparing;
     if (beforeRestart && this.#goal.kind === 'run') await beforeRestart().catch(() => {});
-    else if (beforeStop && this.#goal.kind === 'stopped') await beforeStop().catch(() => {});
+    else if (beforeStop && this.#goal.kind !== 'nothing') await beforeStop().catch(() => {});
     if (this.#closed) return;
     const timers: (() => void)[] = [];
     const { clock, control, log, serviceId } = this.#options;

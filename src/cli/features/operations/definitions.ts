@@ -114,7 +114,7 @@ function databaseCommands(program: CliCommand): void {
     program,
     'AcceptDataLoss',
     'accept-data-loss <name>',
-    'start a new database without its earlier data, or continue despite DataMissing, UnreplicatedWrites or a restore with an unknown outcome',
+    'start a new database without its earlier data, or continue despite DataMissing, Superseded, UnreplicatedWrites or a restore with an unknown outcome',
   ).summary('let a database continue although data is missing');
   operation(
     program,

@@ -57,7 +57,7 @@ function wantedIcu({ agents, informer, state, desired, reading }: Work): number 
     .map((member) => icuOf(reading, member))
     .find(Boolean);
   if (own !== undefined || state.phase !== 'creating') return own ?? UNKNOWN_ICU;
-  const backupKey = sourceBackupKey(desired.namespace, desired.clone ?? state.restore?.dataSource);
+  const backupKey = sourceBackupKey(desired.namespace, state.restore?.dataSource ?? desired.clone);
   return (
     state.adoption?.icu ??
     (backupKey && backupIcu(informer.get(backupKey))) ??

@@ -20,7 +20,7 @@ export const LIFECYCLE_EFFECTS: EffectTable<
 > = {
   ensureCredentials: async (work) => {
     const { credentials, state, desired } = work;
-    const source = desired.clone ?? state.restore?.dataSource;
+    const source = state.restore?.dataSource ?? desired.clone;
     const recovered = await credentials.inherit(state.uid, desired, source);
     await credentials.ensure(state.uid);
     if (state.adoption !== undefined) await prepareAdoption(work);

@@ -28,5 +28,7 @@ export const REPAIR_EFFECTS: EffectTable<RepairStep> = {
       ? done({ ends: termEnds.parse(reply.result['ends']) })
       : failed('ForkNotFound', reply.message);
   },
+  withholdData: (work, { member: name, ...what }) => command(work, name, what),
+  serveData: (work, { member: name, ...what }) => command(work, name, what),
   resetData: publishWithData,
 };

@@ -1,9 +1,11 @@
 /** State updates and predictions shared by the steps that send a member its config. */
 
+import type { MemberFacts } from '../../../protocol/facts.ts';
 import { modelCertificate } from './certificates/need.ts';
 import type { Cluster } from './cluster.ts';
 import { assignedConfig } from './configInputs.ts';
 import type { StepResult } from './decisions.ts';
+import type { AssignedConfig } from './inputs/state.ts';
 import type { MemberView } from './interpret.ts';
 import { type Model, updateFacts, withAuthMode, withRecovered } from './prediction/model.ts';
 import { memberOf, withMember } from './state.ts';
@@ -50,16 +52,27 @@ export function withRestartAbandoned(state: State, name: string): State {
 
 /** The member's record of the config that its agent reports; null if that is not newer than the known one. */
 export function reportedConfig(
-  { member: { activated, unanswered = [] }, facts }: MemberView,
-  { authority }: Observed,
+  view: MemberView,
+  observed: Observed,
 ): Pick<MemberState, 'activated' | 'unanswered'> | null {
-  if (facts?.assigned === undefined) return null;
-  const { configVersion, configHash, tlsMode, cacheGb, restartToken } = facts.assigned;
-  if (configVersion <= (activated?.configVersion ?? 0)) return null;
+  const { activated, unanswered = [] } = view.member;
+  const assigned = view.facts?.assigned;
+  if (assigned === undefined || assigned.configVersion <= (activated?.configVersion ?? 0)) return null;
+  return {
+    activated: assignedOf(view, assigned, observed),
+    unanswered: unanswered.filter((sent) => sent > assigned.configVersion),
+  };
+}
+
+export function assignedOf(
+  { member: { activated }, facts }: MemberView,
+  { configVersion, configHash, tlsMode, cacheGb, restartToken }: NonNullable<MemberFacts['assigned']>,
+  { authority }: Observed,
+): AssignedConfig {
   // The certificate's CA is assumed to be the known one: issuing a new certificate could cut it off from peers after a CA rotation.
   const issued = activated?.certificate ?? authority;
   const certificate =
-    facts.certificate && issued
+    facts?.certificate && issued
       ? {
           ...activated?.certificate,
           notAfter: facts.certificate.notAfter,
@@ -69,10 +82,7 @@ export function reportedConfig(
         }
       : (activated?.certificate ?? null);
   const loginToken = activated?.loginToken ?? null;
-  return {
-    activated: { configVersion, configHash, tlsMode, cacheGb, restartToken, certificate, loginToken },
-    unanswered: unanswered.filter((sent) => sent > configVersion),
-  };
+  return { configVersion, configHash, tlsMode, cacheGb, restartToken, certificate, loginToken };
 }
 
 export function predictConfigResult(

@@ -35,9 +35,13 @@ export const hasIntactMembers = ({ members, replicaSets }: State): boolean =>
     members.some((member) => member.replicaSet === name && !hasDamagedFiles(member)),
   );
 
+/** The member is superseded, and no resync has taken that data from it yet. */
+export const hasAbandonedData = ({ superseded, resync }: MemberState): boolean =>
+  superseded === true && resync?.phase !== 'syncing';
+
 /** The member's data directory may hold acknowledged writes that no other member has. */
-export const mayHoldOnlyCopy = ({ oplogEnd, superseded }: MemberState): boolean =>
-  oplogEnd?.mayDiverge === true || superseded === true;
+export const mayHoldOnlyCopy = (member: MemberState): boolean =>
+  member.oplogEnd?.mayDiverge === true || hasAbandonedData(member);
 
 /** Why the member's volume may hold the only copy of a write, where a deleted volume takes its preserved files along. Null if it does not. */
 export function onlyCopyInVolume({ preserved = [] }: Observed, member: MemberState): string | null {

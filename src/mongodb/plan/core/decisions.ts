@@ -84,6 +84,8 @@ export type Reason =
   | 'SwitchoverRequested'
   | 'SlowDisk'
   | 'QuorumLost'
+  /** The data is withheld because a later history is known, or is served again after a user's choice. */
+  | 'LaterHistory'
   | 'VolumeGrowth'
   | 'PasswordRotation'
   | 'KeyfileRotation'

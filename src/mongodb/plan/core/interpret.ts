@@ -68,8 +68,9 @@ export function view(
   timing = DEFAULT_TIMING,
 ): MemberView {
   const facts = observed?.connected ? observed.facts : null;
-  // A process that still runs on replaced data says nothing about the database.
-  const current = (facts?.data?.epoch ?? 0) >= (member.data?.epoch ?? 0);
+  // A process that still runs on replaced or abandoned data says nothing about the database.
+  const epoch = facts?.data?.epoch ?? 0;
+  const current = epoch >= (member.data?.epoch ?? 0) && epoch > (member.abandonedEpoch ?? -1);
   const database = current && facts?.database?.kind === 'reachable' ? facts.database : null;
   return { member, observed, facts, database, lagLimit: timing.maxReplicationLag };
 }

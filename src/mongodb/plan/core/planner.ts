@@ -244,8 +244,9 @@ function failureBlock(input: PlannerInput, code: string, target: string, detail:
         code,
         detail,
         manual(
-          'use the control plane that has forced the reconfiguration, and stop this one if it is another',
+          `bring back the members that have the later history, from which ${target} is then resynced; if another control plane has forced a reconfiguration, use that one`,
         ),
+        recover(target),
       );
     case 'VolumeNotFound':
       return lostVolume(input, target);

@@ -28,23 +28,26 @@ export function trackIntegrity(input: PlannerInput): State {
  */
 function oplogEndOf(input: PlannerInput, view: MemberView): OplogEnd | undefined {
   const { member, facts, database } = view;
-  const directory = facts?.data?.directory ?? member.oplogEnd?.directory ?? 0;
+  const { epoch: reported = 0, directory = member.oplogEnd?.directory ?? 0 } = facts?.data ?? {};
+  // The member has yet to switch to that directory, or its volume went back in time.
+  if (reported < (member.oplogEnd?.epoch ?? 0)) return member.oplogEnd;
   const known = member.oplogEnd?.directory === directory ? member.oplogEnd : undefined;
   if (isGettingNewData(member)) return known;
   const term = database?.appliedTerm ?? known?.term;
   if (term === undefined) return undefined;
+  const epoch = database ? reported : known?.epoch;
+  const end = { directory, ...(epoch ? { epoch } : {}), term };
   const primaryView = primaryOf(setMembers(input, member));
   const primary = primaryView?.database;
   if (primary?.term == null)
     return {
       ...known,
-      directory,
-      term,
+      ...end,
       ...(known?.primary && { primary: { until: input.now, ...known.primary } }),
     };
-  if (primaryView?.member.name === member.name) return { directory, term, primary: {} };
+  if (primaryView?.member.name === member.name) return { ...end, primary: {} };
   const mayDiverge = term < primary.term && (known?.mayDiverge === true || isAbsent(view, primary.peers));
-  return { directory, term, ...(mayDiverge && { mayDiverge }) };
+  return { ...end, ...(mayDiverge && { mayDiverge }) };
 }
 
 /** A member that steps down and leaves as planned is never absent, even if it has not reported the new term by then. */

@@ -38,13 +38,22 @@ export const finishResyncs = ({ all, state }: Members): State =>
     )
     .reduce((next, { member }) => withDamage(next, member, 'resync', undefined), state);
 
-export function withDataReset(state: State, { name, resync, stage, initialSync }: MemberState): State {
+/** The history that the member is to copy. Superseded peers could give the empty member their own instead. */
+function endOfCopy({ members }: State, { replicaSet, data }: MemberState): Pick<MemberState, 'oplogEnd'> {
+  const peers = members.filter((peer) => peer.replicaSet === replicaSet && !peer.superseded);
+  const term = Math.max(0, ...peers.map(({ oplogEnd }) => oplogEnd?.term ?? 0));
+  return data === undefined ? {} : { oplogEnd: { directory: data.directory, epoch: data.epoch, term } };
+}
+
+export function withDataReset(state: State, member: MemberState): State {
+  const { name, resync, stage, initialSync } = member;
   if (resync === undefined) return state;
   const joined = ['syncing', 'active', 'reloading', 'upgrading'].includes(stage);
   return withMember(state, name, {
     resync: { ...resync, phase: 'syncing' },
     stage: joined ? 'healthy' : stage,
     caughtUpSince: null,
+    ...endOfCopy(state, member),
     ...(initialSync && { initialSync: undefined, seed: undefined }),
   });
 }

@@ -54,6 +54,13 @@ function predictRunning(model: Model, { member }: RepairStep): Model {
   return facts?.database?.kind === 'reachable' ? withFacts(model, member, facts) : withStarted(model, member);
 }
 
+function withoutMark(model: Model, member: string): Model {
+  const facts = findView(model, member)?.facts;
+  if (!facts?.withheld) return model;
+  const { withheld: _, ...others } = facts;
+  return withFacts(model, member, others);
+}
+
 function predictSickKilled(model: Model, { member, sick }: StepOf<'killProcess'>): Model {
   const view = findView(model, member);
   if (view === undefined) return model;
@@ -110,6 +117,19 @@ export const REPAIR_STEPS: StepTable<RepairStep> = {
       updateFacts(predictRunning(model, step), step.member, () => ({ certificate: null })),
     describe: ({ restart }) => (restart ? { impact: ALREADY_DOWN } : NO_IMPACT),
   },
+  // The agent checks the epoch. No backup delays the step, because a backup of such data is of no use.
+  withholdData: {
+    ...BACKGROUND_STEP,
+    target: memberTarget,
+    predict: (model, { member, code, message }) =>
+      updateFacts(model, member, () => ({ withheld: { code, message }, database: null })),
+    describe: () => ({ impact: 'the member stops, and keeps its data' }),
+  },
+  serveData: {
+    ...BACKGROUND_STEP,
+    target: memberTarget,
+    predict: (model, step) => predictRunning(withoutMark(model, step.member), step),
+  },
   findFork: {
     ...BACKGROUND_STEP,
     target: memberTarget,
@@ -126,7 +146,7 @@ export const REPAIR_STEPS: StepTable<RepairStep> = {
         step,
       ),
     predictResult: predictConfigResult,
-    predict: predictSwitch,
+    predict: (model, step) => predictSwitch(withoutMark(model, step.member), step),
     describe: () => ({ impact: 'the member is unavailable until its initial sync ends' }),
   },
 };

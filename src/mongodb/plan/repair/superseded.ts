@@ -5,18 +5,20 @@
 
 import { SUPERSEDED } from '../../../protocol/fork.ts';
 import type { OpTime } from '../../../protocol/oplogRanges.ts';
+import { decideServing } from '../../../protocol/serving.ts';
 import { awaitsTerm } from '../core/activity/clients.ts';
-import { forksOf, withFork } from '../core/activity/forks.ts';
+import { isGivingUpData, isSeeding } from '../core/activity/filling.ts';
+import { forksOf, withFork, withSuperseded } from '../core/activity/forks.ts';
+import { restoreStopsBackups } from '../core/activity/restore.ts';
 import { viewsOfSet } from '../core/cluster.ts';
-import { setMembers } from '../core/damage.ts';
+import { hasAbandonedData, setMembers } from '../core/damage.ts';
 import type { StepOf } from '../core/decisions.ts';
-import type { Fork } from '../core/forkState.ts';
-import { isHealthy, isOutsideSet, type MemberView, primaryOf } from '../core/interpret.ts';
+import { type MemberView, primaryOf } from '../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../core/planner.ts';
 import { memberOf, retryOf, withoutRetry } from '../core/state.ts';
-import { isBeingReplaced } from '../core/topology.ts';
 import type { MemberState, State } from '../core/types.ts';
 import { withDamage } from './damage.ts';
+import { hasOlderConfig } from './olderConfig.ts';
 
 /** Few, because the backups wait for this step. */
 const ATTEMPTS = 4;
@@ -66,32 +68,36 @@ export const planForkSearch: Planner = (input) =>
   );
 
 /** A resync waits for this, so that its agent is told where the history has forked. */
-export const awaitsForkSearch = (state: State, { replicaSet, superseded }: MemberState): boolean =>
-  superseded === true && forksOf(state).some(({ sets }) => replicaSet in sets && !sets[replicaSet]?.ends);
-
-const reportsSuperseded = ({ facts }: MemberView): boolean =>
-  facts?.process.kind === 'exited' && facts.process.code === SUPERSEDED;
-
-/** A restore since the fork has preserved the member's data, and has given it another directory. */
-function wasRestored({ state }: PlannerInput, { member, facts }: MemberView): boolean {
-  const switched = Math.min(state.restore?.epoch ?? 0, facts?.data?.directory ?? 0);
-  const isEarlier = ({ sets }: Fork): boolean => (sets[member.replicaSet]?.last.term ?? 0) < switched;
-  return switched > 0 && member.data?.preserve === true && forksOf(state).every(isEarlier);
-}
+export const awaitsForkSearch = (state: State, member: MemberState): boolean =>
+  hasAbandonedData(member) &&
+  forksOf(state).some(({ sets }) => member.replicaSet in sets && !sets[member.replicaSet]?.ends);
 
 /** A control plane that was restored from before the fork learns of it only from the agent. */
-function isSuperseded(input: PlannerInput, view: MemberView): boolean {
-  const { member } = view;
-  if (member.resync?.phase === 'syncing') return false;
-  if (member.superseded === undefined) return reportsSuperseded(view) && isOutsideSet(input, member);
-  if (wasRestored(input, view)) return false;
-  const primary = primaryOf(setMembers(input, member));
-  const hasRejoined = !member.excluded && !isOutsideSet(input, member) && isHealthy(view, input.all);
-  return !(hasRejoined && primary !== null && primary.database?.term === view.database?.appliedTerm);
+function reportsSuperseded({ member, facts }: MemberView): boolean {
+  if (facts === null || member.dataChosen || (facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0))
+    return false;
+  return (
+    (facts.withheld ?? (facts.process.kind === 'exited' ? facts.process : undefined))?.code === SUPERSEDED
+  );
+}
+
+/** The member's volume was put back to a time before a forced reconfiguration, a resync or a restore. */
+function wentBack({ state }: PlannerInput, view: MemberView): boolean {
+  const { member, facts } = view;
+  const { oplogEnd } = member;
+  if (facts === null || oplogEnd === undefined || restoreStopsBackups(state)) return false;
+  const reached = { kind: 'reached', epoch: oplogEnd.epoch ?? 0, term: oplogEnd.term } as const;
+  const database = facts.database?.kind === 'reachable' ? facts.database : undefined;
+  const hasAllData = database?.state === 'PRIMARY' || database?.state === 'SECONDARY';
+  const epoch = facts.data?.epoch ?? 0;
+  // A member whose agent has its latest config is about to switch to the recorded directory.
+  if (epoch < reached.epoch && !hasOlderConfig(view)) return false;
+  const term = hasAllData && !isSeeding(member) ? database.appliedTerm : undefined;
+  return decideServing({ epoch, term }, [reached]).kind !== 'serve';
 }
 
 /** The member's volume has the current history again. */
-function withoutLeftOut(state: State, { replicaSet, volumeId }: MemberState): State {
+export function withoutLeftOut(state: State, { replicaSet, volumeId }: MemberState): State {
   return forksOf(state).reduce((next, fork) => {
     const set = fork.sets[replicaSet];
     if (set === undefined) return next;
@@ -100,23 +106,36 @@ function withoutLeftOut(state: State, { replicaSet, volumeId }: MemberState): St
   }, state);
 }
 
-export function trackSuperseded(input: PlannerInput): State {
-  return input.all.reduce((state, view) => {
-    const { member } = view;
-    if (isSuperseded(input, view)) return withDamage(state, member, 'superseded', true);
-    return member.superseded
-      ? withoutLeftOut(withDamage(state, member, 'superseded', undefined), member)
-      : state;
-  }, abandonSearches(input));
+function trackMember(input: PlannerInput, state: State, view: MemberView): State {
+  const { member, facts } = view;
+  const { superseded, abandonedEpoch, resync } = member;
+  // Belay 0.8.0 stored no epoch with the mark.
+  if (superseded && abandonedEpoch === undefined) return withSuperseded(state, member);
+  const hasOtherData = (facts?.data?.epoch ?? 0) > (abandonedEpoch ?? -1);
+  const isAbandonedAgain = (hasOtherData && reportsSuperseded(view)) || wentBack(input, view);
+  if (isAbandonedAgain) return withDamage(withSuperseded(state, member), member, 'oplogEnd', undefined);
+  if (!superseded || !hasOtherData || resync !== undefined) return state;
+  const cleared = withDamage(
+    withDamage(state, member, 'superseded', undefined),
+    member,
+    'abandonedEpoch',
+    undefined,
+  );
+  return withoutLeftOut(cleared, member);
 }
 
+/** Runs before the members' last writes are recorded, because it compares them with the previous record. */
+export const trackSuperseded = (input: PlannerInput): State =>
+  input.all.reduce((state, view) => trackMember(input, state, view), abandonSearches(input));
+
+/** A member that a restore has assigned another directory needs no resync. */
 export function resyncSuperseded(input: PlannerInput): State {
-  const hasReturned = (view: MemberView): boolean => {
-    const { member, facts, database } = view;
-    if (!member.superseded || member.resync !== undefined || member.stage === 'removing') return false;
-    if (facts?.simulated || (database === null && !reportsSuperseded(view))) return false;
-    return isOutsideSet(input, member) && !isBeingReplaced(input.state, member);
-  };
+  const hasReturned = ({ member, facts }: MemberView): boolean =>
+    facts !== null &&
+    (member.data?.epoch ?? 0) <= (member.abandonedEpoch ?? -1) &&
+    member.resync === undefined &&
+    !isGivingUpData(input.state, member) &&
+    primaryOf(setMembers(input, member)) !== null;
   const resync = { id: SUPERSEDED, phase: 'leaving', discardData: false } as const;
   return input.all
     .filter(hasReturned)

@@ -1,8 +1,9 @@
 import type { Millis } from '../../../base/units.ts';
 import type { DamagedFile } from '../../../protocol/integrity.ts';
+import type { ServingCommand } from '../../../protocol/serving.ts';
 import type { DataSwitch } from '../seeding/types.ts';
 
-/** Except for the kill of a primary, these steps make no member unavailable that is available now, so they need no lock. */
+/** Except for the kill of a primary, these steps make no member unavailable that may serve now, so they need no lock. */
 export type RepairStep =
   | {
       readonly kind: 'killProcess';
@@ -14,8 +15,12 @@ export type RepairStep =
   | { readonly kind: 'renewCertificate'; readonly member: string; readonly restart: boolean }
   /** Reads where the history of a forced replica set has forked. `fork` is the uid of the operation. */
   | { readonly kind: 'findFork'; readonly member: string; readonly fork: string; readonly term: number }
+  | ServingStep
   /** Sets the data directory aside and starts the member on an empty one. */
   | ({ readonly kind: 'resetData' } & DataSwitch);
+
+/** Sends the agent's command of the same name. */
+export type ServingStep = ServingCommand & { readonly member: string };
 
 /** The part of a member's persisted state that describes damage and its repair. */
 export interface MemberDamage {
@@ -23,8 +28,15 @@ export interface MemberDamage {
   readonly lost?: true;
   /** The member was dropped from the replica set configuration while it was down, and has not joined again. */
   readonly excluded?: true;
-  /** A forced reconfiguration has left the member out, and it still has its data from before. */
+  /**
+   * The member's data has a history that its replica set has left, as after a forced reconfiguration. The mark stays until a
+   * resync or a restore has given the member other data.
+   */
   readonly superseded?: true;
+  /** With `superseded`: the epoch of the last data directory that has that history. */
+  readonly abandonedEpoch?: number;
+  /** A user has chosen the member's data, which its agent may still withhold. */
+  readonly dataChosen?: true;
   /** Since when neither Belay nor the primary has reached it. Recorded only for automatic replacement. */
   readonly absentSince?: Millis;
   /** Since when its running process has answered neither its agent nor its peers. */
@@ -36,6 +48,8 @@ export interface MemberDamage {
   readonly oplogEnd?: OplogEnd;
   /** A user has agreed to delete its volume, although it may hold the only copy of a write. */
   readonly lossAccepted?: true;
+  /** The version of the config that the member's agent has last reported. */
+  readonly reportedVersion?: number;
   readonly crashes?: CrashSeries;
   /** When Belay killed its frozen process on request. Absent once the member has recovered. */
   readonly killRequestedAt?: Millis;
@@ -60,6 +74,8 @@ export interface CrashSeries {
 /** The last write that a member is known to have applied in one data directory. */
 export interface OplogEnd {
   readonly directory: number;
+  /** Of the directory. Absent for 0. */
+  readonly epoch?: number;
   readonly term: number;
   /** The member has missed an election since, so it may have writes that the new primary lacks. */
   readonly mayDiverge?: true;

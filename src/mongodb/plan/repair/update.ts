@@ -9,17 +9,21 @@ import { trackCrashes } from './crashes.ts';
 import { trackDamage } from './damage.ts';
 import { trackIntegrity } from './integrity.ts';
 import { replaceLostMember, trackLostHosts } from './lostHosts.ts';
+import { trackReportedConfigs } from './olderConfig.ts';
 import { finishResyncs, recreateLostVolumes } from './resync.ts';
 import { trackSickness } from './sickness.ts';
 import { resyncSuperseded, trackSuperseded } from './superseded.ts';
+import { trackWithholding } from './withholding.ts';
 
 const TRACKING: readonly StateUpdate[] = [
+  trackSuperseded,
+  trackReportedConfigs,
   trackLostHosts,
   trackCrashes,
   trackDamage,
   trackIntegrity,
   trackSickness,
-  trackSuperseded,
+  trackWithholding,
   finishResyncs,
   forgetRenewalFailures,
 ];

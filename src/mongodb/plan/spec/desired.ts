@@ -262,20 +262,19 @@ function cpus(text: string | undefined): number | null {
 }
 
 const findsEarlierData = ({ metadata, spec }: DesiredSource): boolean =>
-  metadata.annotations?.[FIND_EARLIER_DATA_ANNOTATION] !== undefined ||
-  (spec.backup?.enabled === true && spec.dataSource === undefined);
+  metadata.annotations?.[FIND_EARLIER_DATA_ANNOTATION] !== undefined || spec.backup?.enabled === true;
 
 function dataSourceOf({ metadata, spec }: DesiredSource): Pick<Desired, 'clone' | 'ownData'> {
   const clone = namedSource(spec);
-  if (clone !== undefined) return { clone };
   const { storage, pauseExpiry, fallback } = spec.dataSource ?? {};
   if (storage !== undefined) return { ownData: { storage, pauseExpiry, fallback } };
   const isAdopted = spec.type === 'ReplicaSet' && spec.adoption !== undefined;
-  // Where each member brings its own agent, no agent can read the storage before the members exist.
-  const searchesLater =
-    capabilitiesOf(spec).dedicatedRuntimes ||
-    metadata.annotations?.[FIND_EARLIER_DATA_ANNOTATION] === AFTER_START;
-  return spec.backup?.enabled && !isAdopted && !searchesLater
-    ? { ownData: { storage: spec.backup.storage, needsChoice: true } }
-    : {};
+  const origin = metadata.annotations?.[FIND_EARLIER_DATA_ANNOTATION];
+  // A recovery has searched the storage for its `dataSource`, and a user has asked for an empty start.
+  const isChosen = clone === undefined ? origin === AFTER_START : origin !== undefined;
+  const searches = spec.backup?.enabled && !isAdopted && !isChosen;
+  return {
+    ...(clone && { clone }),
+    ...(searches && spec.backup && { ownData: { storage: spec.backup.storage, needsChoice: true } }),
+  };
 }

@@ -5,6 +5,7 @@ import { DAY } from '../../../base/units.ts';
 import { nextDirectory, parseDirectory } from '../../../protocol/backupDirectory.ts';
 import type { ComparisonFacts } from '../../../protocol/comparison.ts';
 import { EPOCH_STEP } from '../../../protocol/dataDirectory.ts';
+import { planSequential } from '../plan.ts';
 import { ACCEPT_DATA_LOSS, missingDataProblems } from '../protection/backup/catalog/missingData.ts';
 import { queueReason } from '../protection/backup/queue.ts';
 import { finish } from '../protection/restore/outcome.ts';
@@ -31,7 +32,10 @@ test('lost writes are reported before the search, and stay reported if no backup
     directories: [{ directory, reaches: 5000, before: 9000 }],
     term: 2,
   });
-  expect(db.perform()).toMatchObject([{ kind: 'findEarlierData' }]);
+  expect(db.perform()).toMatchObject([
+    ...Array(3).fill({ kind: 'withholdData', code: 'Outdated' }),
+    { kind: 'findEarlierData' },
+  ]);
   expect(parseDirectory(db.state.backupPrefix).kind).toBe('unrestored');
   expect(missingDataProblems(db.scene())).toMatchObject([
     { message: expect.stringContaining(directory), remedies: [{ action: 'AcceptDataLoss' }] },
@@ -78,4 +82,22 @@ test('a snapshot waits for a pending comparison, but not for one that has failed
   expect(backupWarnings(failed.scene())).toContainEqual(
     expect.objectContaining({ code: 'StorageNotCompared' }),
   );
+});
+
+const kindsOf = (db: Archived): readonly string[] => db.perform().map(({ kind }) => kind);
+
+test('outdated data that Belay 0.8.0 has let serve is reported, and no member is stopped', () => {
+  const db = new Archived();
+  const directory = db.state.backupPrefix;
+  db.state = { ...db.state, earlierData: { outdated: { directories: [{ directory }] }, missing: [] } };
+  expect(codes(db)).toEqual(['StartedOutdated']);
+  expect(kindsOf(db)).not.toContain('withholdData');
+});
+
+test('an agent of the previous release is not asked to stop its member, and the status says so', () => {
+  const db = reporting(LOST);
+  db.features = [];
+  expect(kindsOf(db)).not.toContain('withholdData');
+  const { blocks } = planSequential(db.scene());
+  expect(blocks[0]?.detail).toContain('orders-0 accepts writes');
 });

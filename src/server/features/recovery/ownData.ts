@@ -3,6 +3,7 @@
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, permanent } from '../../../base/error.ts';
 import { formatList } from '../../../base/units.ts';
+import { sourceBackupKey } from '../../../mongodb/effects/core/collation.ts';
 import type { FindOwnData } from '../../../mongodb/effects/core/work.ts';
 import { ChoiceNeeded } from '../../../mongodb/effects/protection/restore/ownData.ts';
 import { awaitsClone } from '../../../mongodb/plan/core/activity/restore.ts';
@@ -11,11 +12,16 @@ import {
   describeChoice,
   isDirectoryOf,
 } from '../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
-import { byReach, latestTargetOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import {
+  byReach,
+  type Candidate,
+  latestTargetOf,
+} from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { copiesOf } from '../../../mongodb/plan/protection/backup/destinations.ts';
 import { restoreProblems } from '../../../mongodb/plan/protection/restore/checks.ts';
 import { encryptionProblems } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { sourceOf } from '../../../mongodb/plan/protection/restore/source.ts';
+import { decideServing } from '../../../protocol/serving.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { authorizeRecord, inherit } from './inheritance.ts';
 import { signsOfMembers } from './original.ts';
@@ -59,6 +65,26 @@ async function findLatest(deps: Deps, search: Search, mainStorage: string): Prom
   if (failure !== undefined) throw failure;
   refuseIncompleteListing(deps, search, [mainStorage, ...copiesOf(search)]);
   return null;
+}
+
+/** Null also if `spec.dataSource` names a backup of the latest data, so that a new database need not wait for a choice. */
+async function findUnlessSource(deps: Deps, search: Search, storage: string): Promise<RecoverySource | null> {
+  const key = sourceBackupKey(search.desired.namespace, search.desired.clone);
+  const source = key && (await deps.store.get(key))?.status?.prefix;
+  const mayStart = (backups: readonly Candidate[]): boolean => {
+    const directories = backups.flatMap(({ status }) => status.prefix ?? []);
+    return (
+      decideServing({ isNew: true, source: source ?? undefined }, [{ kind: 'backups', directories }]).kind ===
+      'serve'
+    );
+  };
+  try {
+    const latest = await findLatest(deps, search, storage);
+    return latest === null || mayStart([latest.backup]) ? null : latest;
+  } catch (error) {
+    if (error instanceof ChoiceNeeded && mayStart(error.choices)) return null;
+    throw error;
+  }
 }
 
 /** Refuses a listing that is empty although Belay knows of backups on that storage. */
@@ -116,7 +142,7 @@ export const ownDataFinder =
   async (search, storageName, chosen) => {
     const { namespace, name, kubernetes, ownData } = search.desired;
     const source = await (chosen === undefined
-      ? findLatest(deps, search, storageName)
+      ? findUnlessSource(deps, search, storageName)
       : findChosen(deps, search, chosen));
     if (source === null) return null;
     if (chosen === undefined && ownData?.needsChoice)
@@ -127,7 +153,8 @@ export const ownDataFinder =
     if (isFirst) refuseUnfitSpec(search, source);
     // In Kubernetes, the original names belong to the Backup resources.
     const backup = await importSource(deps, source, { keepsNames: kubernetes !== undefined });
-    if (isFirst && kubernetes === undefined)
+    // Where the members exist before the search, they already have their certificates.
+    if (isFirst && kubernetes === undefined && !search.reading.capabilities.dedicatedRuntimes)
       await inherit(deps, { namespace, name }, source, { mode: 'replace', backup });
     return { backup, ...latestTargetOf(source.backup) };
   };

@@ -1,8 +1,10 @@
-/** The database spans two equal sites, so no majority write may be lost. The first is cut off, the user fails over, and it returns. */
+/** The database spans two equal sites, so no majority write may be lost. The first is cut off, the user fails over, and it returns, sometimes while the survivors are down. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SECOND } from '../../../../src/base/units.ts';
 import { silence } from '../../../support/network/faults.ts';
 import { type Fault, hasZones, isManagedReplicaSet } from '../../event.ts';
+import { hold } from '../../failover.ts';
 import { untilClientWrites, untilReady } from '../../judge/recovery.ts';
 import { changeSpec } from '../../requests.ts';
 import { CONFLICTS_WITH_SITES, preferSites } from '../../sites.ts';
@@ -20,6 +22,7 @@ export default {
     await preferSites(scenario, ['a', 'b'], 4);
     scenario.say('site a is cut off');
     const reconnect = silence('a');
+    const releases: (() => void)[] = [];
     try {
       // This takes no turn, because a request may be waiting for it.
       await scenario.until('belay site failover a', async () => {
@@ -27,9 +30,13 @@ export default {
         return (await site.stack.belay(['site', 'failover', 'a', '--yes'])).code === 0;
       });
       await untilClientWrites(scenario, shop);
+      const survivors = shop.status.members?.filter((member) => member.site === 'b') ?? [];
+      if (scenario.rng.chance(0.5)) releases.push(...survivors.map((member) => hold(scenario, member)));
     } finally {
       reconnect();
     }
+    if (releases.length > 0) await sleep(30 * SECOND);
+    for (const release of releases) release();
     await untilReady(scenario, shop);
     await preferSites(scenario, ['a', 'b'], 4);
     await placeDb3(null);

@@ -202,7 +202,7 @@ async function sourceRevisionOf(
   { informer, storages }: BackupDeps,
   { desired, state }: Pick<Cluster, 'desired' | 'state'>,
 ): Promise<Pick<ObservedBackups, 'sourceRevision'>> {
-  const key = sourceBackupKey(desired.namespace, desired.clone ?? state.restore?.dataSource);
+  const key = sourceBackupKey(desired.namespace, state.restore?.dataSource ?? desired.clone);
   const backup = key && informer.get(key);
   const storage = backup && informer.get(storageKeyOf(backup));
   if (!backup || !storage) return {};

@@ -30,6 +30,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
     const goal = {
       version: step.version,
       run: step.run,
+      ...(step.restored && { restored: step.restored }),
       ...(storageMarkers.length > 0 && { storageMarkers }),
       ...fields,
     };

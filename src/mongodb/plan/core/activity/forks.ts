@@ -1,8 +1,10 @@
 /** What the features must know of forced reconfigurations. Decision 61 has the design. */
 
 import type { DataFork } from '../../../../protocol/fork.ts';
+import { hasAbandonedData } from '../damage.ts';
 import type { Fork, ForkedSet } from '../forkState.ts';
 import { runningWork } from '../operations/running.ts';
+import { withMember } from '../state.ts';
 import type { MemberState, State } from '../types.ts';
 
 export const forksOf = (state: Pick<State, 'forks'>): readonly Fork[] => state.forks ?? [];
@@ -49,7 +51,18 @@ export function forkOfVolume(state: Pick<State, 'forks'>, volumeId: string | nul
 }
 
 /** For the agent that preserves a member's data. Undefined if the agent must keep all of it. */
-export function dataForkOf(state: State, { superseded, volumeId }: MemberState): DataFork | undefined {
-  const fork = superseded ? forkOfVolume(state, volumeId) : null;
+export function dataForkOf(state: State, member: MemberState): DataFork | undefined {
+  const fork = hasAbandonedData(member) ? forkOfVolume(state, member.volumeId) : null;
   return fork?.ends.length ? fork : undefined;
+}
+
+/** Marks the member's current data as abandoned. A resync that was copying that history begins again. */
+export function withSuperseded(state: State, { name, data, resync }: MemberState): State {
+  const again =
+    resync?.phase === 'syncing' && ({ id: resync.id, phase: 'leaving', discardData: false } as const);
+  return withMember(state, name, {
+    superseded: true,
+    abandonedEpoch: data?.epoch ?? 0,
+    ...(again && { resync: again }),
+  });
 }

@@ -1,6 +1,7 @@
 /** What the other features know about a restore. */
 
 import type { DataSource } from '../../../../model/index.ts';
+import type { LastRestore } from '../../../../protocol/dataDirectory.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { MemberState, State } from '../types.ts';
 import { awaitsCutover } from './migration.ts';
@@ -15,6 +16,12 @@ export const awaitsClone = ({ restore }: State): boolean =>
 /** The restore of `spec.dataSource` is due, but has no Restore object yet. `named` is the Backup that the field names. */
 export const awaitsCloneRestore = ({ restore }: Partial<State>, named: DataSource | undefined): boolean =>
   (restore?.initialRestore ?? (named && 'pending')) === 'pending';
+
+/** Undefined if the database has never been restored. */
+export function lastRestoreOf({ restore }: State): LastRestore | undefined {
+  const { restoredAt: at = 0, epoch = 0 } = restore ?? {};
+  return at + epoch > 0 ? { at, epoch } : undefined;
+}
 
 /** The name of the restore that excludes all other work on the database, or null. */
 export const exclusiveRestore = ({ restore }: State): string | null =>

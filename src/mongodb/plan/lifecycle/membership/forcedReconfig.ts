@@ -4,7 +4,8 @@ import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { withSatisfiableModes } from '../../../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import type { OpTime } from '../../../../protocol/oplogRanges.ts';
-import { forksOf, withForks } from '../../core/activity/forks.ts';
+import { forksOf, withForks, withSuperseded } from '../../core/activity/forks.ts';
+import { hasAbandonedData } from '../../core/damage.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import type { ForkedSet } from '../../core/forkState.ts';
 import { hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
@@ -111,15 +112,16 @@ export function trackForks(input: PlannerInput): State {
     const isForced = survivorsOf(input, set).some(({ database }) => isReduced(database?.config, set.keep));
     if (last === undefined || !isForced || sets[set.replicaSet] !== undefined) return state;
     // A member that an earlier fork has left out has the data from before that one.
-    const out = leftOut(state, set).filter(({ activated, superseded }) => activated !== null && !superseded);
+    const out = leftOut(state, set).filter(
+      (member) => member.activated !== null && !hasAbandonedData(member),
+    );
     const versions = out.flatMap(({ volumeId, deployedVersion }) =>
       volumeId === null || deployedVersion === null ? [] : [[volumeId, deployedVersion] as const],
     );
     const forked: ForkedSet = { survivors: set.keep, leftOut: Object.fromEntries(versions), last };
     const earlier = forksOf(state).filter((fork) => fork.uid !== uid);
     const forks = [...earlier, { uid, sets: { ...sets, [set.replicaSet]: forked } }].slice(-FORKS_KEPT);
-    const marked = out.reduce((next, { name }) => withMember(next, name, { superseded: true }), state);
-    return withForks(marked, forks);
+    return withForks(out.reduce(withSuperseded, state), forks);
   }, input.state);
 }
 

@@ -2,8 +2,10 @@
 
 import { hash } from '../../../../base/rng.ts';
 import { archiveFields, archivesIn } from '../../../../protocol/archive.ts';
+import { lacks } from '../../../../protocol/features.ts';
 import {
   inPhysicalRestore,
+  lastRestoreOf,
   recoveryLogin,
   restoreStopsBackups,
   stopsPbmAgents,
@@ -29,7 +31,8 @@ const shouldRun = (input: PlannerInput): boolean =>
 function goalOf(input: PlannerInput, view: MemberView): MemberGoal {
   const fields: Partial<MemberGoal> = Object.assign({}, ...METHODS.map((method) => method.goal(input, view)));
   const run = shouldRun(input);
-  return run ? { ...fields, run } : { ...(fields.pbm && { pbm: true }), run };
+  const restored = fields.archive && !lacks(view.facts, 'withholding') && lastRestoreOf(input.state);
+  return run ? { ...fields, ...(restored && { restored }), run } : { ...(fields.pbm && { pbm: true }), run };
 }
 
 /** Changes with all that the agent is sent. It equals the hash of earlier releases, so that an upgrade restarts nothing. */

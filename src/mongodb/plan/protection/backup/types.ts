@@ -7,6 +7,7 @@ import type { FailingHost } from '../../../../model/kinds/backupStorage.ts';
 import type { ArchiveFacts, ArchiveFields } from '../../../../protocol/archive.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
 import type { OplogSpan } from '../../../../protocol/continuation.ts';
+import type { LastRestore } from '../../../../protocol/dataDirectory.ts';
 import type { FileFault } from '../../../../protocol/readBack.ts';
 import type { SnapshotPart, SnapshotSource } from '../../../../protocol/snapshot.ts';
 import type { StorageMarker } from '../../../../protocol/storage.ts';
@@ -434,6 +435,8 @@ export interface EarlierData {
   readonly missing?: readonly RecoveryPoint[];
   /** Present if the members have started from older data than the storage has. */
   readonly outdated?: OutdatedData;
+  /** The members stay stopped until a user chooses. Absent if Belay 0.8.0 has found the outdated data, and has let it serve. */
+  readonly holds?: true;
 }
 
 /** A directory with later data. In the database's own, a backup has that data if it begins `before` one time and `reaches` another. */
@@ -455,6 +458,7 @@ export interface MemberGoal extends ArchiveFields<ArchiveTarget> {
   /** The member accepts jobs. */
   readonly run: boolean;
   readonly pbm?: true;
+  readonly restored?: LastRestore;
 }
 
 export interface GoalStep extends MemberGoal {

@@ -5,7 +5,8 @@ import type { VolumeResult } from '../../../../protocol/comparison.ts';
 import { type PlannerInput, withState, withViews } from '../../core/planner.ts';
 import { withNewHistory } from '../backup/catalog/histories.ts';
 import { isDataMissing } from '../backup/catalog/missingData.ts';
-import { planKeptVolumes, trackKeptVolumes } from './keptVolumes.ts';
+import { trackKeptVolumes } from './keptVolumes.ts';
+import { planServing } from './serving.ts';
 
 const OUTDATED = { lostWrites: { term: 3, lastAt: 5000 } };
 
@@ -25,11 +26,11 @@ function appliedAgain(results: readonly VolumeResult[], ownData = true): Planner
 }
 
 test('no member starts until each volume has been compared', () => {
-  expect(planKeptVolumes(appliedAgain([{}]))).toMatchObject({
+  expect(planServing(appliedAgain([{}]))).toMatchObject({
     barrier: true,
     decisions: [{ steps: [{ kind: 'compareVolume' }, { kind: 'compareVolume' }] }],
   });
-  expect(planKeptVolumes(appliedAgain([], false))).toBeNull();
+  expect(planServing(appliedAgain([], false))).toBeNull();
 });
 
 test.each([
@@ -40,11 +41,11 @@ test.each([
   [['unreadable', 'unreadable', OUTDATED], true],
 ] as const)('the volumes %j hold the start: %s', (results, isHeld) => {
   const input = appliedAgain(results);
-  expect([planKeptVolumes(input) !== null, isDataMissing(input.state)]).toEqual([isHeld, isHeld]);
+  expect([planServing(input) !== null, isDataMissing(input.state)]).toEqual([isHeld, isHeld]);
 });
 
 test('the members start once the loss is accepted', () => {
   const held = appliedAgain([OUTDATED, OUTDATED, OUTDATED]);
   const accepted = withState(held, withNewHistory(held.state, 'continued', held.now));
-  expect(planKeptVolumes(withState(accepted, trackKeptVolumes(accepted)))).toBeNull();
+  expect(planServing(withState(accepted, trackKeptVolumes(accepted)))).toBeNull();
 });

@@ -25,7 +25,7 @@ import { BACKGROUND_STEP, memberTarget, type StepTable } from '../../core/stepDe
 import { isRouter, wantedMember } from '../../core/topology.ts';
 import type { RetryState } from '../../core/types.ts';
 import { hasLostVolume } from '../../lifecycle/pods/members.ts';
-import { ACCEPT_DATA_LOSS, missingDataProblems } from '../backup/catalog/missingData.ts';
+import { ACCEPT_DATA_LOSS } from '../backup/catalog/missingData.ts';
 import { outdatedDataIn } from '../backup/catalog/outdatedData.ts';
 import { isContinuous } from '../backup/state.ts';
 import type { OutdatedData } from '../backup/types.ts';
@@ -71,8 +71,8 @@ function differencesOf(
   return outdated.length >= Math.min(majority(voters.length), readable.length) ? outdated : [];
 }
 
-/** Whether the members must not start. That is never so once one of them has started, so no restart waits for a storage. */
-function isHeld({ state, desired }: PlannerInput): boolean {
+/** Whether the volumes are of a deleted database. That ends once a member has started, so no restart waits for a storage. */
+export function hasKeptVolumes({ state, desired }: PlannerInput): boolean {
   const isNew =
     state.retained && !desired.suspend && state.members.every(({ activated }) => activated === null);
   return Boolean(isNew && desired.ownData && isContinuous({ desired }) && !restoreStopsBackups(state));
@@ -88,7 +88,7 @@ function comparisonResult(input: PlannerInput): OutdatedData | null | undefined 
 
 export const trackKeptVolumes: StateUpdate = (input) => {
   const { volumeComparison, resumingSince: _, ...state } = input.state;
-  if (!isHeld(input)) {
+  if (!hasKeptVolumes(input)) {
     const retries = state.retries.filter(({ action }) => action !== 'compareVolume');
     const isClean = volumeComparison === undefined && retries.length === state.retries.length;
     return isClean ? input.state : { ...input.state, retries, volumeComparison: undefined };
@@ -99,19 +99,15 @@ export const trackKeptVolumes: StateUpdate = (input) => {
   return {
     ...state,
     volumeComparison: settled(input.state),
-    earlierData: state.earlierData?.outdated ? state.earlierData : { outdated },
+    earlierData: state.earlierData?.outdated ? state.earlierData : { outdated, holds: true },
   };
 };
 
-export const planKeptVolumes: Planner = (input) => {
+export const awaitsComparison = (input: PlannerInput): boolean =>
+  hasKeptVolumes(input) && comparisonResult(input) === undefined;
+
+export const planComparison: Planner = (input) => {
   const { state, desired } = input;
-  if (!isHeld(input)) return null;
-  if (state.earlierData?.outdated) {
-    const [{ message, remedies = [] } = { message: '' }] = missingDataProblems(input);
-    const [first = SKIP, ...others] = remedies;
-    return verdict([blocked('DataSourceUnavailable', message, first, ...others)], true);
-  }
-  if (comparisonResult(input) !== undefined) return null;
   const detail = `compare the volumes of ${desired.name} with BackupStorage ${desired.ownData?.storage}`;
   const due = votersWithVolumes(input)
     .filter(canCompare)
@@ -144,7 +140,7 @@ export const planKeptVolumes: Planner = (input) => {
 };
 
 export const cannotCompare = (input: PlannerInput): boolean =>
-  isHeld(input) && comparisonResult(input) === undefined && comparisonFailure(input.state) !== undefined;
+  awaitsComparison(input) && comparisonFailure(input.state) !== undefined;
 
 /** AcceptDataLoss, while the comparison fails. Each primary compares itself with the storage later. */
 export const SKIP_COMPARISON: OperationRule = {

@@ -149,13 +149,16 @@ const desiredOf = (spec: object, annotations = {}): Desired =>
     spec: admitted('MongoDB', 'orders', { type: 'ReplicaSet', members: 3, ...spec }) as MongoDBSpec,
   });
 
-test('a backup section is enough for the search, unless the data has another source', () => {
+test('a backup section is enough for the search, unless a user has just chosen the data', () => {
   const searches = (spec: object, annotations = {}) =>
     initialState(desiredOf(spec, annotations)).searchesOwnData === true;
   expect(searches(BACKUP)).toBe(true);
   expect(searches({})).toBe(false);
   expect(searches({ backup: { ...BACKUP.backup, enabled: false } })).toBe(false);
-  expect(searches({ ...BACKUP, dataSource: { backup: 'nightly' } })).toBe(false);
+  expect(searches({ ...BACKUP, dataSource: { backup: 'nightly' } })).toBe(true);
+  expect(searches({ ...BACKUP, platform: 'zerops' })).toBe(true);
+  const recovered = { [FIND_EARLIER_DATA_ANNOTATION]: 'true' };
+  expect(searches({ ...BACKUP, dataSource: { backup: 'nightly' } }, recovered)).toBe(false);
   expect(searches(BACKUP, { [FIND_EARLIER_DATA_ANNOTATION]: AFTER_START })).toBe(false);
 });
 

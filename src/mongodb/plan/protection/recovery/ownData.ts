@@ -113,7 +113,7 @@ function awaitsCheck(input: PlannerInput, name: string): boolean {
   return isDirectory && storage.checkedAt === null && !input.observed.capabilities.externalRuntimes;
 }
 
-export const planOwnData: Planner = (input) => {
+export const planSearch: Planner = (input) => {
   const { state, desired, observed, now } = input;
   if (!state.searchesOwnData || desired.ownData === undefined) return null;
   const storage = `BackupStorage ${desired.ownData.storage}`;

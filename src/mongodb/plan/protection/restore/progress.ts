@@ -84,6 +84,8 @@ function forgetReported(state: State, { restores = [] }: Observed): State {
 function markClone(state: State, desired: Desired): State {
   if (!desired.clone || state.restore?.initialRestore !== undefined || state.restore?.hold !== undefined)
     return state;
+  // The database's own data may take the place of the source.
+  if (state.searchesOwnData) return state;
   if (state.replicaSets.every((set) => set.stage === 'bootstrap'))
     return withRestore(state, { initialRestore: 'pending' });
   // The resource was applied again. If the volumes turn out to be empty, the state begins again.

@@ -8,6 +8,7 @@ import type { DataGoal } from '../../../../protocol/dataDirectory.ts';
 import { dataForkOf } from '../../core/activity/forks.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { assignedConfig } from '../../core/configInputs.ts';
+import { hasAbandonedData } from '../../core/damage.ts';
 import { hasEnded, type MemberView, views } from '../../core/interpret.ts';
 import { stopOperation } from '../../core/operations/queue.ts';
 import { runningOperations } from '../../core/operations/running.ts';
@@ -129,12 +130,12 @@ function switchedMember(input: PlannerInput, view: MemberView, data: DataGoal): 
   const { oplogSizeMB: _, excluded: __, resync: ___, ...member } = view.member;
   const keepsStage = member.activated === null || member.stage === 'removing';
   const stage = keepsStage ? member.stage : data.existing ? 'active' : 'healthy';
-  const fork = dataForkOf(input.state, member);
+  const fork = dataForkOf(input.state, view.member);
   return {
     ...member,
     stage,
     // The data that a restore sets aside expires, and a superseded member's writes must not.
-    data: member.superseded ? { ...data, preserve: true, ...(fork && { fork }) } : data,
+    data: hasAbandonedData(view.member) ? { ...data, preserve: true, ...(fork && { fork }) } : data,
     awaitsStart: true,
     ...(member.initialSync && { initialSync: undefined, seed: undefined }),
     caughtUpSince: null,

@@ -1,21 +1,20 @@
 /** Chooses the recovery from damage that loses the least data. */
 
-import { formatMoment, type Millis, SECOND } from '../../../../base/units.ts';
+import { formatList, formatMoment, type Millis, SECOND } from '../../../../base/units.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { tooOldAgent } from '../../../../protocol/agentVersion.ts';
 import { isAdoptionAt, isBackupsOnly, isTakingOver } from '../../core/activity/adoption.ts';
 import { awaitsClone, exclusiveRestore } from '../../core/activity/restore.ts';
-import { hasExpired } from '../../core/certificates/need.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
-import { hasDamagedFiles, isDamaged, isOnLostHost, lacksVolume, peerInContact } from '../../core/damage.ts';
+import { hasDamagedFiles, isDamaged, isOnLostHost, peerInContact } from '../../core/damage.ts';
+import { copyOf } from '../../core/dataCopy.ts';
 import { unseenMajority } from '../../core/health/measured.ts';
 import { isHealthy, type MemberView, primaryReportOf } from '../../core/interpret.ts';
-import { EXIT_PORT, failureOf } from '../../core/memberFailure.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import { type PlannerInput, startAgent } from '../../core/planner.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
-import type { MemberFailure, MemberState } from '../../core/types.ts';
+import type { MemberState } from '../../core/types.ts';
 import { FORCE_MANUALLY } from '../../external/adoption/checks.ts';
 import { sharedSetOf } from '../../external/adoption/sharedSet.ts';
 import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
@@ -33,32 +32,8 @@ import { suspectWarnings } from '../../protection/backup/catalog/suspects.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
 import { backupState } from '../../protection/backup/state.ts';
 import type { BackupRequest } from '../../protection/backup/types.ts';
+import { returningMembers } from '../../repair/operations/acceptAbandoned.ts';
 import { hasIntactSource, rebuildsInPlace, replaceRemedy, resyncRemedy } from './damagedFiles.ts';
-
-/**
- * The state of a member's copy of the data. `returning`: it needs time, a restart or disk space. `unknown`: its agent
- * is silent. `unusable`: it is lost, corrupt, empty or outside the replica set.
- */
-type Copy = 'serving' | 'returning' | 'unknown' | 'unusable';
-
-function copyOf({ state, now }: PlannerInput, view: MemberView): Copy {
-  const { member, facts, database } = view;
-  if (member.lost || member.excluded || lacksVolume(state, member)) return 'unusable';
-  if (database !== null)
-    return database.initiated === false || database.state === 'STARTUP2' || database.state === 'REMOVED'
-      ? 'unusable'
-      : 'serving';
-  const failure = failureOf(view);
-  if (failure?.code === 'VolumeNotFound' || failure?.code === 'ForeignData') return 'unusable';
-  if (failure?.persistent && blamesData(failure) && !hasExpired(member, now)) return 'unusable';
-  if (facts !== null) return 'returning';
-  return member.volumeId === null ? 'unusable' : 'unknown';
-}
-
-/** An exit that nothing else explains may be due to the data. */
-const blamesData = ({ cause, code, exitCode, rejectsConfig, limit }: MemberFailure): boolean =>
-  cause === 'DataDamaged' ||
-  (cause === 'ProcessExited' && code === undefined && exitCode !== EXIT_PORT && !rejectsConfig && !limit);
 
 /** A member is rebuilt from its peers if they have a primary. Otherwise its replica set must recover first. */
 export function memberRecovery(input: PlannerInput, name: string): readonly Remedy[] {
@@ -106,7 +81,9 @@ export function setRecovery(input: PlannerInput, set: string): readonly Remedy[]
   if (copies.includes('returning') || isDeletingOrRestoring(input) || isBackupsOnly(input.state)) return [];
   const lost = lostQuorum(members);
   if (lost === null)
-    return hasHeldData(input, set) && copies.every((copy) => copy === 'unusable') ? dataRecovery(input) : [];
+    return hasHeldData(input, set) && copies.every((copy) => copy === 'unusable')
+      ? lastResorts(input, set)
+      : [];
   if (!hasHeldData(input, set)) return input.state.adoption === undefined ? [] : [FORCE_MANUALLY];
   // A forced configuration beside a working majority makes two primaries. It is advised once a host is declared lost.
   const failover = failoverRemedy(input, members, lost.down);
@@ -119,6 +96,19 @@ export function setRecovery(input: PlannerInput, set: string): readonly Remedy[]
   return runningWork(input.state, 'ForceReconfig')
     ? []
     : [...failover, { action: 'ForceReconfig', description }];
+}
+
+/** A backup has later data than a superseded member, and a deletion has none. */
+function lastResorts(input: PlannerInput, set: string): readonly Remedy[] {
+  const remedies = dataRecovery(input);
+  const names = returningMembers(input, set).map(({ member }) => member.name);
+  if (names.length === 0) return remedies;
+  const description = `if the later data cannot be recovered, continue with the superseded data of ${formatList(names)}`;
+  const deletion = remedies.findIndex(({ action }) => action === 'DeleteDatabase');
+  return remedies.toSpliced(deletion < 0 ? remedies.length : deletion, 0, {
+    action: 'AcceptDataLoss',
+    description,
+  });
 }
 
 /** The remedy that plans a failover. The plan changes nothing, and says whether the site still writes. */
@@ -224,7 +214,7 @@ function storageRecovery(input: PlannerInput, withoutBackup: boolean): readonly 
 
 /** For a database without a backup of its own. */
 function otherSources({ state, desired }: PlannerInput): readonly Remedy[] {
-  const source = awaitsClone(state) ? (desired.clone ?? state.restore?.dataSource) : undefined;
+  const source = awaitsClone(state) ? (state.restore?.dataSource ?? desired.clone) : undefined;
   if (source === undefined)
     return [manual('restore a backup of another database, or one imported from its storage')];
   const { backup, namespace = desired.namespace, pointInTime, oplogPosition } = source;

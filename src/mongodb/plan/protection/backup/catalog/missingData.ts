@@ -17,7 +17,7 @@ import { storageObstacle } from './backups.ts';
 import { withNewHistory } from './histories.ts';
 import { describeHistory } from './storageSource.ts';
 
-const ACCEPT: Remedy = {
+export const ACCEPT: Remedy = {
   action: 'AcceptDataLoss',
   description: 'if the missing data is not needed, continue without it; its backups stay',
 };
@@ -88,13 +88,14 @@ function rejectionOf({ observed }: PlannerInput, { uid = '' }: RecoveryPoint): s
 
 function describeStart(
   name: string,
-  { source, outdated, missing = [] }: EarlierData,
+  { source, outdated, holds, missing = [] }: EarlierData,
   isWaiting: boolean,
 ): { readonly code: PlainCode; readonly text: string } {
   const histories = missing.map(describeHistory).join(' and ');
   if (outdated !== undefined) {
     const places = histories || outdated.directories.map(({ directory }) => directory).join(' and ');
-    const text = `${name} ${isWaiting ? 'does not start, because it has outdated volumes' : 'started from outdated data'}, and lacks writes that are backed up in ${places}`;
+    const start = holds ? 'is stopped, because it has outdated data' : 'started from outdated data';
+    const text = `${name} ${isWaiting ? 'does not start, because it has outdated volumes' : start}, and lacks writes that are backed up in ${places}`;
     return { code: 'StartedOutdated', text };
   }
   const start = source ? `from a backup in ${source.directory}` : 'empty';
@@ -170,7 +171,10 @@ export const ACCEPT_DATA_LOSS: OperationRule = {
       : `no earlier data of ${input.desired.name} is missing`,
   waitFor: ({ state }) => backupState(state).job && `${runningBackup(state) ?? 'a backup task'} is running`,
   begin: ({ state, now }) => {
-    const continued = withNewHistory(state, 'continued', now);
+    const members = state.earlierData?.holds
+      ? state.members.map((member) => (member.superseded ? member : { ...member, dataChosen: true as const }))
+      : state.members;
+    const continued = withNewHistory({ ...state, members }, 'continued', now);
     // Running applications ignore a primary whose term is lower than the one that they have seen.
     const lostTerm = state.earlierData?.outdated?.term;
     return {

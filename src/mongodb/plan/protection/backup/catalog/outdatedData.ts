@@ -3,9 +3,9 @@
 import type { Millis } from '../../../../../base/units.ts';
 import { parseDirectory } from '../../../../../protocol/backupDirectory.ts';
 import type { ComparisonFacts, LaterWrites } from '../../../../../protocol/comparison.ts';
-import { isLaterHistory } from '../../../../../protocol/dataDirectory.ts';
-import { isForking } from '../../../core/activity/forks.ts';
-import { restoreStopsBackups } from '../../../core/activity/restore.ts';
+import { decideServing, unchosenWrites } from '../../../../../protocol/serving.ts';
+import { forksOf, isForking } from '../../../core/activity/forks.ts';
+import { lastRestoreOf, restoreStopsBackups } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
@@ -16,29 +16,56 @@ import type { BackupRequest, OutdatedData } from '../types.ts';
 import { allStoredBackups } from './backups.ts';
 import { timeOf } from './restorePoints.ts';
 
+const isCurrent = ({ backupPrefix }: State, { location }: ComparisonFacts): boolean =>
+  location.endsWith(`/${backupPrefix}`);
+
 /** The primaries' reports about the current directory. */
 function comparisonsOf(input: PlannerInput): readonly ComparisonFacts[] {
   return backedUpSets(input)
     .flatMap(({ name }) => primaryOf(viewsOfSet(input, name))?.facts?.backup?.comparison ?? [])
-    .filter(({ location }) => location.endsWith(`/${input.state.backupPrefix}`));
+    .filter((comparison) => isCurrent(input.state, comparison));
 }
 
 export const isComparing = (input: PlannerInput): boolean =>
   comparisonsOf(input).some(({ state }) => state === 'pending');
 
+/**
+ * What the agents have found before they stopped their members. It no longer counts once the replica set has a primary, which
+ * compares itself. A volume from before a change of the directory lacks the writes in the current one too.
+ */
+function withheldWrites(input: PlannerInput): readonly LaterWrites[] {
+  const { state } = input;
+  return input.all.flatMap(({ member, facts }): readonly LaterWrites[] => {
+    const { comparison } = facts?.withheld ?? {};
+    if (comparison === undefined || member.dataChosen || member.superseded) return [];
+    if (primaryOf(viewsOfSet(input, member.replicaSet)) !== null) return [];
+    if (isCurrent(state, comparison)) return [comparison];
+    // The survivors of a forced reconfiguration lack the writes that were given up.
+    if (forksOf(state).some(({ left }) => comparison.location.endsWith(`/${left?.directory}`))) return [];
+    const { lostWrites } = comparison;
+    return [
+      {
+        ...comparison,
+        ...(lostWrites && { lostWrites: { term: lostWrites.term, lastAt: lostWrites.lastAt } }),
+      },
+    ];
+  });
+}
+
 /** Null if the storage has no later data, or a user has replaced that data with a restore. */
 export function outdatedDataIn(state: State, comparisons: readonly LaterWrites[]): OutdatedData | null {
-  const { backupPrefix, restore } = state;
+  const { backupPrefix } = state;
+  const restored = lastRestoreOf(state);
+  const known = comparisons.map((writes) => ({ ...writes, kind: 'writes' }) as const);
+  if (decideServing({ restored }, known).kind === 'serve') return null;
+  const unchosen = comparisons.map((writes) => unchosenWrites(writes, restored));
   const sinceOf = (directory: string): number => parseDirectory(directory).since;
   const parent = backupPrefix.slice(0, backupPrefix.lastIndexOf('/'));
-  const later = [...new Set(comparisons.flatMap(({ laterDirectories = [] }) => laterDirectories))]
-    .filter((name) => sinceOf(name) > (restore?.restoredAt ?? 0))
+  const later = [...new Set(unchosen.flatMap(({ laterDirectories = [] }) => laterDirectories))]
     .sort((a, b) => sinceOf(b) - sinceOf(a))
     .map((name) => ({ directory: `${parent}/${name}` }));
-  const lost = comparisons
-    .flatMap(({ lostWrites }) => lostWrites ?? [])
-    .filter(({ term }) => !isLaterHistory(term, restore?.epoch ?? 0));
-  if (lost.length === 0) return later.length === 0 ? null : { directories: later };
+  const lost = unchosen.flatMap(({ lostWrites }) => lostWrites ?? []);
+  if (lost.length === 0) return { directories: later };
   const replacedAt = lost.flatMap(({ replacedAt }) => replacedAt ?? []);
   const own = {
     directory: backupPrefix,
@@ -51,9 +78,9 @@ export function outdatedDataIn(state: State, comparisons: readonly LaterWrites[]
 /** The record stays until a user restores the later data or accepts its loss. */
 export function recordOutdatedData(input: PlannerInput): State {
   const { state } = input;
-  if (state.earlierData !== undefined || restoreStopsBackups(state) || isForking(state)) return state;
-  const outdated = outdatedDataIn(state, comparisonsOf(input));
-  return outdated === null ? state : { ...state, earlierData: { outdated } };
+  if (state.earlierData?.holds || restoreStopsBackups(state) || isForking(state)) return state;
+  const outdated = outdatedDataIn(state, [...comparisonsOf(input), ...withheldWrites(input)]);
+  return outdated === null ? state : { ...state, earlierData: { outdated, holds: true } };
 }
 
 /** The backup's range ends at `end` because the members lost its last writes, and not because the archive has a gap. */
