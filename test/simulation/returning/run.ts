@@ -140,7 +140,7 @@ class ReturningRun {
     const hosts = shuffled(rng, [
       ...new Set(this.#members.filter(({ mongod }) => mongod).map(({ machine }) => machine)),
     ]);
-    const lost = hosts.splice(0, Math.ceil(hosts.length / 2) + rng.below(Math.floor(hosts.length / 2)));
+    const lost = hosts.slice(0, Math.ceil(hosts.length / 2) + rng.below(Math.floor(hosts.length / 2)));
     const isOff = rng.chance(0.4);
     this.sim.log(
       'FAULT',
@@ -155,7 +155,7 @@ class ReturningRun {
     if (!(await this.#wait(3 * MINUTE, () => (this.#state?.forks?.length ?? 0) > forks)))
       this.sim.trace.fail('SETUP', `no fork: ${this.#status?.message}`);
     this.#oldImages = [];
-    return hosts;
+    return hosts.slice(lost.length);
   }
 
   #cutOff(machine: Machine, site: readonly Machine[]): void {
