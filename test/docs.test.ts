@@ -32,6 +32,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'belay selftest': 'run by test/real/selftest/selftest.test.ts',
   vault: 'run by test/kubernetes/vault.test.ts',
   bsondump: 'run by test/real/health/rollback.test.ts',
+  'cat "$FILES"': 'run by test/real/health/abandoned-writes.test.ts',
   mongodump: 'run by test/real/manual/backups-only.test.ts',
   mongosh: 'run by test/real/manual/backups-only.test.ts',
   mongorestore: 'run by test/real/health/rollback.test.ts',

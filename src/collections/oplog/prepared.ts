@@ -24,3 +24,17 @@ export function trackPrepared(open: Set<bigint>, entry: RawDocument): void {
   if (entry.document('o').has('prepare')) open.add(entry.uint64('ts'));
   else if (open.size > 0) open.delete(outcomeOf(entry)?.prepared ?? 0n);
 }
+
+/** The entry belongs to a transaction that a later entry commits or aborts. */
+export function isUncommitted(entry: RawDocument): boolean {
+  if (entry.text('op') !== 'c') return false;
+  const body = entry.document('o');
+  return body.has('applyOps') && (body.has('partialTxn') || body.has('prepare'));
+}
+
+/** The entry commits a transaction that has earlier entries. A retryable write also links entries, but each stands alone. */
+export function commitsEarlierEntries(entry: RawDocument): boolean {
+  if (entry.text('op') !== 'c' || entry.document('prevOpTime').uint64('ts') === 0n) return false;
+  const body = entry.document('o');
+  return body.has('commitTransaction') || (body.has('count') && !entry.has('multiOpType'));
+}

@@ -3,13 +3,14 @@ import { type Document, type MongoClient, Timestamp } from 'mongodb';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { inTime, rawBatches, rawDocuments } from '../../collections/cursor.ts';
+import { commitsEarlierEntries, isUncommitted } from '../../collections/oplog/prepared.ts';
 import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { RawDocument } from '../../collections/rawDocument.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../driver/oplog.ts';
 import { hello } from '../commands.ts';
 import { Changes } from './changes.ts';
 import { afterLastWrite, nullIfRefused } from './commands.ts';
-import { addEntry, commitsEarlierEntries, isUncommitted } from './oplogEntries.ts';
+import { addEntry } from './oplogEntries.ts';
 import { historyLost, sourceReplaced, timestampOf } from './position.ts';
 import type { ChangeBatch, Feed, FeedPosition, FeedSource } from './types.ts';
 

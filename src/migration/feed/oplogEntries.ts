@@ -14,20 +14,6 @@ import type { Changes, WriteKind } from './changes.ts';
 const WRITES: Readonly<Record<string, WriteKind>> = { i: 'insert', u: 'update', d: 'delete' };
 const WITHOUT_CHANGES = ['commitTransaction', 'abortTransaction', ...INTERNAL_COMMANDS];
 
-/** The entry belongs to a transaction that a later entry commits or aborts. */
-export function isUncommitted(entry: RawDocument): boolean {
-  if (entry.text('op') !== 'c') return false;
-  const body = entry.document('o');
-  return body.has('applyOps') && (body.has('partialTxn') || body.has('prepare'));
-}
-
-/** The entry commits a transaction that has earlier entries. A retryable write also links entries, but each stands alone. */
-export function commitsEarlierEntries(entry: RawDocument): boolean {
-  if (entry.text('op') !== 'c' || entry.document('prevOpTime').uint64('ts') === 0n) return false;
-  const body = entry.document('o');
-  return body.has('commitTransaction') || (body.has('count') && !entry.has('multiOpType'));
-}
-
 function addCommand(changes: Changes, entry: RawDocument): void {
   const { command, db, collection } = operationOf(entry);
   const body = entry.document('o');

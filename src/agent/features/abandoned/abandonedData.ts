@@ -17,7 +17,8 @@ import type { WorkGroup } from '../../../system/work.ts';
 import { listPreserved, NOTE_FILE, preserveIn, writeNote } from '../../core/host/preserved.ts';
 import type { Layout } from '../../core/layout.ts';
 import { editOffline } from '../../jobs/offlineEdit.ts';
-import { extractWrites, Unextractable } from './extract.ts';
+import { Unextractable } from './changes.ts';
+import { extractWrites } from './extract.ts';
 import type { Summary } from './writes.ts';
 
 const RETRY_INTERVAL: Millis = HOUR;

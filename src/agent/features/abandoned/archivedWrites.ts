@@ -13,6 +13,7 @@ import { withStorageProgress } from '../../../backup/storage/open.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { Redactor } from '../../../base/redact.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { transactionUntil } from '../../../collections/oplog/live.ts';
 import type { RawDocument } from '../../../collections/rawDocument.ts';
 import type { OwnerMarker } from '../../../protocol/facts.ts';
 import { hasMissedFork, isShared, type SaveAbandonedCommand } from '../../../protocol/fork.ts';
@@ -24,6 +25,7 @@ import { refusal } from '../../core/database/mongo.ts';
 import { preserve, preservedBeside } from '../../core/host/preserved.ts';
 import type { Layout } from '../../core/layout.ts';
 import { hasEntry } from '../backup/archive/source.ts';
+import { Changes } from './changes.ts';
 import { saveEntries } from './writes.ts';
 
 const REPLY_WITHIN: Millis = 3 * SECOND;
@@ -73,9 +75,12 @@ async function save(survivor: Survivor, command: SaveAbandonedCommand, signal: A
     return true;
   const staging = join(paths.folder, `abandoned-${crc32(archive)}`);
   await rm(staging, { recursive: true, force: true });
-  const summary = await withStorageProgress(storage, signal, (files) =>
-    saveEntries(staging, abandonedEntries(files, survivor, command)),
-  );
+  const sharedPart = async (ts: bigint): Promise<readonly RawDocument[]> =>
+    (await Array.fromAsync(transactionUntil(survivor.client, ts))).reverse();
+  const summary = await withStorageProgress(storage, signal, (files) => {
+    const entries = abandonedEntries(files, survivor, command);
+    return saveEntries(staging, { entries, sharedPart }, new Changes({ withDocuments: false }));
+  });
   if (summary === null) await rm(staging, { recursive: true });
   else preserve(paths, staging, { kind: 'abandoned', clusterUid, member, at, archive, ...summary });
   return true;

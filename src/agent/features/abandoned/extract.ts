@@ -1,26 +1,22 @@
 /** Extracts the writes that the survivors lack from the data of a member that was left out: their oplog entries, and the documents. */
 
-import { type MongoClient, Timestamp, UUID } from 'mongodb';
+import { join } from 'node:path';
+import { type Db, type MongoClient, Timestamp } from 'mongodb';
 import { opTimeOf } from '../../../backup/archive/chains.ts';
 import { positionOf } from '../../../backup/archive/frames.ts';
-import { type Bytes, MIB } from '../../../base/units.ts';
-import { rawBatches } from '../../../collections/cursor.ts';
-import { readEntries } from '../../../collections/oplog/live.ts';
-import type { Operation } from '../../../collections/oplog/operation.ts';
+import { type Bytes, KIB } from '../../../base/units.ts';
+import { listedCollectionOf, type Stored, storedAs } from '../../../collections/collectionKind.ts';
+import { rawBatches, rawDocuments } from '../../../collections/cursor.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
+import { readEntries, transactionUntil } from '../../../collections/oplog/live.ts';
 import { RawDocument } from '../../../collections/rawDocument.ts';
-import { codeOf } from '../../../driver/command.ts';
 import { isShared } from '../../../protocol/fork.ts';
 import type { OpTime } from '../../../protocol/oplogRanges.ts';
-import { namespaceOf, type Summary, saveDocuments, saveEntries } from './writes.ts';
+import { Changes, Unextractable, type WrittenCollection } from './changes.ts';
+import { DELETED_FILE, DOCUMENTS_FILE, type Summary, saveEntries, saveFile } from './writes.ts';
 
-/** The memory for the ids of the written documents, which are held to save each document once. */
-const ID_BYTES: Bytes = 64 * MIB;
-const BYTES_PER_ID: Bytes = 80;
-const IDS_PER_QUERY = 500;
-const NAMESPACE_NOT_FOUND = 26;
-
-/** The data cannot show all of its abandoned writes, so another attempt is useless. */
-export class Unextractable extends Error {}
+const QUERY_BYTES: Bytes = 16 * KIB;
+const MAX_FILE_NAME = 255;
 
 async function lastSharedEntry(
   server: MongoClient,
@@ -38,45 +34,68 @@ async function lastSharedEntry(
   throw new Unextractable('its oplog does not reach back to the forced reconfiguration');
 }
 
-interface Written {
-  readonly db: string;
-  /** The UUID of the collection, which may have been renamed since. */
-  readonly uuid: string;
-  /** The written documents' ids, each as the BSON of `{ _id }` in Latin-1. */
-  readonly ids: Set<string>;
+async function wholeTransaction(server: MongoClient, ts: bigint): Promise<readonly RawDocument[]> {
+  const entries = (await Array.fromAsync(transactionUntil(server, ts))).reverse();
+  if (entries[0]?.document('prevOpTime').uint64('ts') !== 0n)
+    throw new Unextractable('its oplog does not reach back to the start of a transaction');
+  return entries;
 }
 
-/** Collects the documents that were inserted or updated, by namespace. A dropped collection's successor takes its place. */
-function collector(written: Map<string, Written>): (write: Operation) => void {
-  let bytes = 0;
-  return (write) => {
-    const { entry, op, db } = write;
-    const id = op === 'i' || op === 'u' ? entry.document(op === 'u' ? 'o2' : 'o').rawField('_id') : undefined;
-    if (id === undefined) return;
-    const [namespace, uuid] = [namespaceOf(write), entry.uuid('ui')];
-    if (written.get(namespace)?.uuid !== uuid) written.set(namespace, { db, uuid, ids: new Set() });
-    const [ids, key] = [written.get(namespace)!.ids, RawDocument.of([id]).bytes.toString('latin1')];
-    if (!ids.has(key)) bytes += key.length + BYTES_PER_ID;
-    if (bytes <= ID_BYTES) ids.add(key);
-    else throw new Unextractable('too many documents were written since the forced reconfiguration');
-  };
+function* queriesFor(ids: readonly Buffer[]): Generator<readonly unknown[]> {
+  let [values, bytes] = [[] as unknown[], 0];
+  for (const id of ids) {
+    values.push(new RawDocument(id).fields().get('_id'));
+    bytes += id.length;
+    if (bytes < QUERY_BYTES) continue;
+    yield values;
+    [values, bytes] = [[], 0];
+  }
+  if (values.length > 0) yield values;
 }
 
+/** Throws unless the collection has each of these documents, because the caller would otherwise delete their only copy. */
 async function* documentsOf(
-  server: MongoClient,
-  { db, uuid, ids }: Written,
+  db: Db,
+  { name, access }: Stored,
+  ids: readonly Buffer[],
   advance: () => void,
 ): AsyncGenerator<Buffer> {
-  const all = [...ids];
-  const decode = (key: string): unknown => new RawDocument(Buffer.from(key, 'latin1')).fields().get('_id');
-  try {
-    for (let at = 0; at < all.length; at += IDS_PER_QUERY) {
-      const filter = { _id: { $in: all.slice(at, at + IDS_PER_QUERY).map(decode) } };
-      for await (const batch of rawBatches(server.db(db), { find: new UUID(uuid), filter })) yield* batch;
+  let found = 0;
+  for (const values of queriesFor(ids))
+    for await (const batch of rawBatches(db, { find: name, filter: { _id: { $in: values } }, ...access })) {
+      found += batch.length;
+      yield* batch;
       advance();
     }
-  } catch (error) {
-    if (codeOf(error) !== NAMESPACE_NOT_FOUND) throw error;
+  if (found !== ids.length)
+    throw new Unextractable(`${db.databaseName}.${name} has ${found} of its ${ids.length} written documents`);
+}
+
+/** A name that is too long for a directory ends with the collection's UUID instead. */
+function folderOf({ namespace, uuid }: WrittenCollection): string {
+  const name = encodeURIComponent(namespace);
+  return name.length <= MAX_FILE_NAME ? name : `${name.slice(0, MAX_FILE_NAME - uuid.length - 1)}-${uuid}`;
+}
+
+async function saveCollections(
+  db: Db,
+  collections: readonly WrittenCollection[],
+  directory: string,
+  advance: () => void,
+): Promise<void> {
+  const listing = (await rawDocuments(db, { listCollections: 1 })).map(listedCollectionOf);
+  const byUuid = new Map(listing.map((listed) => [listed.info?.uuid, listed]));
+  for (const collection of collections) {
+    const { uuid, namespace, documents } = collection;
+    const listed = uuid === '' ? undefined : byUuid.get(uuid);
+    if (listed === undefined) throw new Unextractable(`its data lacks the written collection ${namespace}`);
+    const idsOf = (deleted: boolean): readonly Buffer[] =>
+      [...documents].flatMap(([id, state]) =>
+        (state === 'deleted') === deleted ? Buffer.from(id, 'latin1') : [],
+      );
+    const folder = join(directory, folderOf(collection));
+    await saveFile(join(folder, DOCUMENTS_FILE), documentsOf(db, storedAs(listed), idsOf(false), advance));
+    await saveFile(join(folder, DELETED_FILE), idsOf(true));
   }
 }
 
@@ -88,13 +107,17 @@ export async function extractWrites(
   advance: () => void,
 ): Promise<Summary | null> {
   const ts = { $gt: new Timestamp(await lastSharedEntry(server, ends, advance)) };
-  const written = new Map<string, Written>();
-  const collect = collector(written);
-  const summary = await saveEntries(directory, readEntries(server, { ts }), (write) => {
-    collect(write);
-    advance();
-  });
-  for (const [namespace, each] of written)
-    await saveDocuments(directory, namespace, documentsOf(server, each, advance));
+  async function* entries(): AsyncGenerator<RawDocument> {
+    for await (const entry of readEntries(server, { ts })) {
+      yield entry;
+      advance();
+    }
+  }
+  const changes = new Changes({ withDocuments: true });
+  const oplog = { entries: entries(), sharedPart: (last: bigint) => wholeTransaction(server, last) };
+  const summary = await saveEntries(directory, oplog, changes);
+  const written = changes.collections.filter(({ documents }) => documents.size > 0);
+  for (const [db, collections] of Map.groupBy(written, ({ namespace }) => splitNamespace(namespace)[0]))
+    await saveCollections(server.db(db), collections, directory, advance);
   return summary;
 }
