@@ -6,7 +6,7 @@ metadata:
   name: my-replica-set
 spec:
   type: ReplicaSet
-  version: 8.0.12-ent
+  version: 8.0.23-ent
   members: 3
   opsManager:
     configMapRef:

@@ -5,7 +5,7 @@ metadata:
   name: my-sharded-cluster
 spec:
   type: ShardedCluster
-  version: 8.0.12
+  version: 8.0.23
   shardCount: 2
   mongodsPerShardCount: 3
   mongosCount: 2

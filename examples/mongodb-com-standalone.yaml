@@ -4,7 +4,7 @@ kind: MongoDB
 metadata:
   name: my-standalone
 spec:
-  version: 8.0.12
+  version: 8.0.23
   type: Standalone
   opsManager:
     configMapRef:

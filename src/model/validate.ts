@@ -27,6 +27,8 @@ export interface Validation {
   readonly warnings: readonly Warning[];
   /** For foreign documents: what became of each field, for `belay convert`. Empty otherwise. */
   readonly report: readonly ReportEntry[];
+  /** For a `mongodb.com/v1` resource: its protections that do not take effect. On hosts, these are among the problems. */
+  readonly unprotected?: readonly Problem[];
 }
 
 /** A stored object, as far as checking a change needs it. */
@@ -183,13 +185,18 @@ function checkConverted(document: Loose, foreign: ConversionResult, options: Val
   // A field that was refused in the foreign document's own words is not refused again in ours.
   const own = new Set(foreign.problems.map(({ path }) => path));
   const added = inner.problems.map(back).filter(({ path }) => !own.has(path));
-  const problems = withoutRepeats([...foreign.problems, ...added]);
+  const { unprotected = [] } = foreign;
+  // The operator checks running resources too, so only its webhook can tell which of these are new.
+  const refused = (options.target ?? 'hosts') === 'hosts' && foreign.problems.length === 0 ? unprotected : [];
+  const problems = withoutRepeats([...foreign.problems, ...added, ...refused]);
   const unused = report
     .filter(({ kind }) => kind !== 'mapped')
     .map(({ path, message }) => ({ path, message }));
-  const warnings = [...foreign.warnings, ...inner.warnings.map(back), ...unused];
+  const warnings = [...foreign.warnings, ...inner.warnings.map(back), ...unused].filter(
+    ({ path }) => !refused.some((problem) => problem.path === path),
+  );
   const object = problems.length === 0 ? inner.object : undefined;
-  return { ...(object === undefined ? {} : { object }), problems, warnings, report };
+  return { ...(object === undefined ? {} : { object }), problems, warnings, report, unprotected };
 }
 
 function changesOf(info: KindInfo, current: CurrentObject, subject: Loose): Findings {

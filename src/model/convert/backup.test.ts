@@ -25,7 +25,6 @@ const warnings = (result: Validation): string =>
 const stored = apply({ backup: POLICY }).object as MongoDB;
 
 test('the advised backup and clone fields work in mongodb.com/v1', () => {
-  expect(warnings(apply({ backup: { mode: 'enabled' } }))).toMatch(/no backups.*spec.backup.storage/);
   const result = apply({ backup: { mode: 'enabled', ...POLICY }, dataSource: { backup: 'first' } });
   expect(result.object?.spec).toMatchObject({
     backup: { enabled: true, ...POLICY },
@@ -38,11 +37,6 @@ test('a storage alone gives a recovery window, also with mode', () => {
   expect(apply({ backup: { mode: 'enabled', storage: 's3' } }).object?.spec).toMatchObject({
     backup: { recoveryWindow: '14d' },
   });
-});
-
-test('Ops Manager settings beside a storage are reported', () => {
-  const result = apply({ backup: { storage: 's3', snapshotSchedule: { snapshotIntervalHours: 6 } } });
-  expect(warnings(result)).toMatch(/^spec.backup.snapshotSchedule: .*no effect/);
 });
 
 test.each([undefined, {}, { mode: 'enabled' }])('backup: %j cannot turn configured backups off', (backup) => {

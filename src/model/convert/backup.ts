@@ -15,7 +15,6 @@ export function convertBackup(spec: Spec, conversion: Conversion, stored: unknow
     return;
   }
   const disables = mode === 'disabled' || mode === 'terminated' || backup.enabled === false;
-  // A warning would be lost among those that every operator resource produces.
   if (!disables && booleanAt(stored, 'spec', 'backup', 'enabled') === true)
     conversion.problem(
       'backup.storage',
@@ -24,6 +23,6 @@ export function convertBackup(spec: Spec, conversion: Conversion, stored: unknow
   conversion.ignored(
     'backup',
     spec.backup,
-    'no backups are taken; to enable them, name a BackupStorage with a password in spec.backup.storage',
+    'no backups are taken without spec.backup.storage; name a BackupStorage with a password there, or remove spec.backup',
   );
 }

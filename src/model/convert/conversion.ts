@@ -19,6 +19,8 @@ export interface ConversionResult {
   readonly problems: readonly Problem[];
   readonly warnings: readonly Problem[];
   readonly report: readonly ReportEntry[];
+  /** The warnings about protections that do not take effect, and that the stored object does not lack already. */
+  readonly unprotected?: readonly Problem[];
   /** Maps a path of the converted document to the source document. */
   readonly origin: (path: string) => string;
 }

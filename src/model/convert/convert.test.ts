@@ -31,7 +31,7 @@ test('B1.3 a plain replica set is converted', () => {
     metadata: { name: 'my-replica-set', annotations: { 'belay.dev/origin': 'mongodb.com/v1' } },
     spec: {
       type: 'ReplicaSet',
-      version: '8.0',
+      version: '8.0.12',
       members: 3,
       persistent: true,
       security: { tls: { mode: 'preferTLS' }, authentication: { enabled: true } },
@@ -45,7 +45,7 @@ service: my-service
 clusterDomain: mycompany.net
 logLevel: WARN
 agent: {startupOptions: {maxLogFiles: "30"}}
-backup: {mode: enabled}
+backup: {mode: disabled}
 externalAccess: {externalService: {spec: {type: LoadBalancer}}}
 prometheus: {username: prom, passwordSecretRef: {name: prom-password}}
 somethingNew: {a: 1}

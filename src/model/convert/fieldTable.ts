@@ -167,7 +167,7 @@ const SECURITY: Table<NonNullable<MongodbComSpec['security']>> = {
 export const FIELD_TABLE: Table<MongodbComSpec> = {
   type: everywhere('Standalone, ReplicaSet or ShardedCluster; immutable'),
   version: row(
-    applied('that release, or else the best available build of its series'),
+    applied('that release; the members wait for it'),
     applied('that release; the pods wait for it'),
     applied('that release'),
   ),

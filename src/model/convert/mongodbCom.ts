@@ -15,6 +15,7 @@ import {
   type ConversionResult,
   KEPT_FIELDS_ANNOTATION,
   keptAnnotation,
+  keptFields,
   ORIGIN_ANNOTATION,
   type Target,
   unsupported,
@@ -26,6 +27,7 @@ import { operatorMongodbSpec, operatorUserSpec, USER_EXTENSIONS } from './mongod
 import { convertConfig } from './mongodbConfig.ts';
 import { checkOperatorRules, isFcv } from './operatorRules.ts';
 import { convertPodSpecs } from './podSpec.ts';
+import { idleProtections, mayProtect, runsWithout } from './protections.ts';
 import { type Read, readSpec, reportUnknown, type Spec } from './read.ts';
 import { convertSecurity } from './security.ts';
 import { convertMembers, convertSharded } from './topology.ts';
@@ -78,16 +80,20 @@ function convert<Schema extends z.ZodObject>(
   // The rules see a malformed value as absent.
   const isNew = ({ path }: Problem): boolean =>
     !malformed.some((other) => other.path === path || other.path.startsWith(`${path}[`));
-  for (const path of Object.keys(clean).filter((key) => !TOP_LEVEL_FIELDS.includes(key)))
-    conversion.warnings.push({
-      path,
-      message: 'unknown field, has no effect; if it belongs in spec, indent it',
-    });
+  const misplaced = Object.keys(clean)
+    .filter((key) => !TOP_LEVEL_FIELDS.includes(key))
+    .map((path) => ({ path, message: 'unknown field, has no effect; if it belongs in spec, indent it' }));
+  const keptBefore = keptFields(mapAt(stored, 'metadata', 'annotations'));
   const kept = keptAnnotation(conversion.kept, stored);
   return {
     problems: [...malformed, ...conversion.problems.filter(isNew)],
-    warnings: conversion.warnings,
+    warnings: [...conversion.warnings, ...misplaced],
     report: conversion.report,
+    unprotected: [
+      ...idleProtections(conversion.report, conversion.kept).filter((each) => !runsWithout(keptBefore, each)),
+      // An object does not record these.
+      ...misplaced.filter(({ path }) => stored === undefined && mayProtect(path)),
+    ],
     origin: (path) => conversion.origin(path),
     document: {
       apiVersion: API_VERSION,
@@ -173,12 +179,10 @@ function convertVersion({ version, featureCompatibilityVersion: fcv }: Spec, con
     conversion.set('version', version);
     return;
   }
-  const build =
-    conversion.target === 'hosts'
-      ? `the best available Percona Server or MongoDB Community build of series ${series}`
-      : `MongoDB Community ${version.split('-')[0]}`;
-  const message = `${version} runs as ${build}`;
-  conversion.set('version', series, 'version');
+  const [release] = version.split('-');
+  const message = `${version} runs as MongoDB Community ${release}`;
+  // For pods, the operator sends the version as it is written.
+  conversion.set('version', conversion.target === 'hosts' ? release : series, 'version');
   if (conversion.target !== 'opsManager') conversion.warn('version', message);
 }
 

@@ -36,10 +36,6 @@ test.each([
   [{ ...PLAIN, tls: { enabled: true, ca: 'my-ca' } }, 'spec.security.tls.ca'],
   [{ ...PLAIN, tls: { enabled: false, ca: 'my-ca' } }, 'spec.security.tls.ca'],
   [{ ...PLAIN, certsSecretPrefix: '' }, 'spec.security.certsSecretPrefix'],
-  [
-    { tls: { mode: 'preferTLS' }, authentication: CERTIFICATES.authentication },
-    'spec.security.authentication.requireClientTLSAuthentication',
-  ],
 ])('%j is accepted with a warning', (security, path) => {
   expect(apply({ security })).toMatchObject({ problems: [], warnings: [{ path }] });
 });
@@ -79,13 +75,12 @@ const withMembers = (internalCluster: string, security: object = PLAIN): object 
   security: { ...security, authentication: { ...authentication, internalCluster } },
 });
 
-test('B2.14 internalCluster takes effect, or warns if it cannot', () => {
+test('B2.14 internalCluster takes effect, or is refused', () => {
   expect(apply(withMembers('x509')).object?.spec.security.authentication.internalCluster).toBe('X509');
   expect(apply(withMembers('')).warnings).toEqual([]);
   for (const spec of [withMembers('LDAP'), withMembers('X509', { tls: { enabled: false } })])
     expect(apply(spec)).toMatchObject({
-      problems: [],
-      warnings: [{ path: 'spec.security.authentication.internalCluster' }],
+      problems: [{ path: 'spec.security.authentication.internalCluster' }],
     });
 });
 

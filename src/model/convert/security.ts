@@ -51,7 +51,6 @@ export function convertSecurity(
   }
 }
 
-/** Earlier releases accepted every value, so one that cannot take effect only warns. */
 function usesX509Members({ security }: Pick<Spec, 'security'>, conversion: Conversion): boolean {
   const { internalCluster: value, requireClientTLSAuthentication } = security?.authentication ?? {};
   if (!value || value === 'keyFile') return false;

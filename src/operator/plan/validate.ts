@@ -22,6 +22,8 @@ export interface Checked {
   readonly object?: BelayObject | undefined;
   readonly problems: readonly Problem[];
   readonly warnings: readonly Problem[];
+  /** The warnings about protections that do not take effect. */
+  readonly unprotected?: readonly Problem[];
 }
 
 export const describeProblem = ({ path, message }: Problem): string =>
@@ -107,8 +109,13 @@ function checkRole(spec: Loose): Checked {
 }
 
 function checkDatabase(resource: Manifest, spec: Loose, server: Server): Checked {
-  const { object, problems, warnings } = validate(documentOf(resource, spec), { target: server });
+  const {
+    object,
+    problems,
+    warnings,
+    unprotected = [],
+  } = validate(documentOf(resource, spec), { target: server });
   // Which versions Belay has been tested with says nothing about Ops Manager.
   const relevant = warnings.filter(({ path }) => server === 'kubernetes' || path !== 'spec.version');
-  return { object, problems, warnings: relevant };
+  return { object, problems, warnings: relevant, unprotected };
 }

@@ -33,6 +33,8 @@ export function updateProblems(
 ): readonly Problem[] {
   const tooLong = hostnameProblems(database);
   if (tooLong.length > 0) return tooLong;
+  const unprotected = protectionProblems(database.resource, previous, { server, hasData });
+  if (unprotected.length > 0) return unprotected;
   const before = previous && runningDatabase(previous, server);
   if (server === 'opsManager')
     return before === undefined ? [] : shardProblems(before, database, 'removing shards is not supported');
@@ -44,6 +46,18 @@ export function updateProblems(
     ...fixedFieldProblems(before, database),
     ...sharedProblems(before, database),
   ];
+}
+
+/** Refuses a protection that would not take effect, unless the database may already run without it. */
+function protectionProblems(
+  resource: Resource,
+  previous: KubeObject | undefined,
+  { server, hasData }: { readonly server: Server; readonly hasData: boolean },
+): readonly Problem[] {
+  if (previous === undefined && hasData) return [];
+  const before = previous && check(previous, undefined, server).unprotected;
+  const { unprotected = [] } = check(resource, undefined, server);
+  return unprotected.filter(({ path }) => !before?.some((other) => other.path === path));
 }
 
 /** An adoption or a migration is Pending for hours, and these fields are fixed as soon as the control plane has accepted them. */

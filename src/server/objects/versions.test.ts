@@ -54,27 +54,22 @@ test('A1.6 an upgrade to a series that no host offers is refused', async () => {
   });
 });
 
-test('A1.6 B1.3 a mongodb.com/v1 document runs on an available build until its version changes', async () => {
-  const builds = ['8.0.23'];
-  const apply = await withBuilds(builds);
-  const first = await apply('8.0.5-ent', 'mongodb.com/v1');
-  expect(first).toMatchObject({
-    stored: '8.0.23',
-    text: expect.stringContaining('8.0.5-ent runs as 8.0.23'),
-  });
-  builds.push('8.0.5', '8.0.25', '8.0.38-16');
-  expect(await apply('8.0.5-ent', 'mongodb.com/v1')).toMatchObject({
-    outcome: 'unchanged',
-    stored: '8.0.23',
-  });
-  expect((await apply('8.0.6', 'mongodb.com/v1')).stored).toBe('8.0.23');
-  expect((await apply('8.0.25', 'mongodb.com/v1')).stored).toBe('8.0.25');
+test('A1.6 B1.3 a mongodb.com/v1 document runs its release, also if the hosts do not have it yet', async () => {
+  const apply = await withBuilds(['8.0.23']);
+  expect((await apply('8.0', 'mongodb.com/v1')).stored).toBe('8.0.23');
+  for (const version of ['8.0.25-ent', '8.0.26', '8.0.38-16', '8.0.39-17'])
+    expect((await apply(version, 'mongodb.com/v1')).stored).toBe(version.replace('-ent', ''));
 });
 
 test('A1.6 a mongodb.com/v1 document that was stored with the Percona pin keeps it', async () => {
   const apply = await withBuilds(['8.0.23', '8.0.38-16']);
   await apply('8.0.38-16');
-  expect((await apply('8.0.23', 'mongodb.com/v1')).stored).toBe('8.0.38-16');
+  for (const _ of [1, 2])
+    expect(await apply('8.0.23', 'mongodb.com/v1')).toMatchObject({
+      stored: '8.0.38-16',
+      text: expect.stringContaining('8.0.23 is not in effect'),
+    });
+  expect((await apply('8.0.40', 'mongodb.com/v1')).stored).toBe('8.0.40');
 });
 
 test('A15.1 the version and the disk warning come from the hosts that the selector matches', async () => {

@@ -71,44 +71,40 @@ export async function withExactVersion(
   const current = isKind(stored, 'MongoDB') && !isWatched(stored) ? stored : null;
   const spec = document['spec'];
   if (isExact) return { document, annotations: { [REQUESTED_VERSION]: textAt(spec, 'version') ?? '' } };
-  const declared = isMap(spec['kubernetes']) ? declaredBuild(textAt(spec, 'version') ?? '') : undefined;
+  const given = textAt(spec, 'version') ?? '';
+  const declared = isConverted(document) ? declaredBuild(given) : undefined;
   if (declared !== undefined) {
-    // Before 0.8.0, pods could get another build. They keep it until the declared version changes.
-    const isKept =
-      current?.metadata.annotations[REQUESTED_VERSION] === declared &&
-      isExactVersion(current.spec.version) &&
-      seriesOf(current.spec.version) === seriesOf(declared);
-    const version = isKept ? current.spec.version : declared;
+    const inPods = isMap(spec['kubernetes']);
+    // Earlier releases could choose another build, and the first did not record that. The database keeps it until the declared version changes.
+    const earlier = current?.metadata.annotations[REQUESTED_VERSION] ?? (inPods ? undefined : declared);
+    const isKept = earlier === declared && (inPods || distributionOf(declared) === 'community');
+    const running = isKept ? (current?.spec.version ?? '') : '';
+    const version = isExactVersion(running) && seriesOf(running) === seriesOf(declared) ? running : declared;
+    const message = `${given} is not in effect: the database keeps ${version} until this field changes; to run ${declared} now, set it with belay patch`;
     return {
       document: { ...document, spec: { ...spec, version } },
+      warnings: inPods || version === declared ? [] : [{ path: PATH, message }],
       annotations: { [REQUESTED_VERSION]: declared },
     };
   }
   const request = requestOf(document, current);
   if (request === null) return { document };
-  const { series, preferred } = request;
+  const { series } = request;
   const namespace = textAt(document, 'metadata', 'namespace') ?? 'default';
   const backupKey =
     request.current === undefined ? sourceBackupKey(namespace, spec['dataSource']) : undefined;
   // The informer may not have a backup yet that a recovery has just imported.
   const backup = backupKey && (await deps.store.get(backupKey));
-  const choice = keepsBuild(request, current)
-    ? null
-    : await choose(deps, { ...request, ...needsOf(spec, backup) }, spec, current);
+  // Re-applying a document changes no binary.
+  const isKept = seriesOf(request.current ?? '') === series;
+  const choice = isKept ? null : await choose(deps, { ...request, ...needsOf(spec, backup) }, spec, current);
   const chosen = choice?.kind === 'chosen' ? choice.version : undefined;
-  const sameSeries = seriesOf(request.current ?? '') === series;
-  // A substitute never replaces a running build of the same series.
-  const version = sameSeries && (chosen === undefined || chosen !== preferred) ? request.current : chosen;
-  const given = textAt(spec, 'version') ?? series;
-  const message = `${given} runs as ${version ?? 'the best available build'}, a build of series ${series} that the hosts offer`;
+  const version = isKept ? request.current : chosen;
   return {
     document: { ...document, spec: { ...spec, version: version ?? series } },
     problems: version === undefined ? unresolvedProblems(request, spec) : [],
-    warnings: preferred === undefined || version === given ? [] : [{ path: PATH, message }],
     annotations: {
-      ...(preferred === undefined ? {} : { [REQUESTED_VERSION]: preferred }),
-      ...(isMap(spec['kubernetes']) &&
-        current?.metadata.annotations[REQUESTED_VERSION] && { [REQUESTED_VERSION]: series }),
+      ...(isConverted(document) && { [REQUESTED_VERSION]: series }),
       ...(chosen !== undefined && request.current === undefined
         ? untried(chosen, hostBuilds(deps, spec, current))
         : {}),
@@ -128,9 +124,12 @@ const isUntried = ({ metadata, spec, status }: StoredObject<'MongoDB'>): boolean
 
 const isExactVersion = (version: string): boolean => resolveVersion(version).kind === 'exact';
 
-/** The build that pods run for an exact version. Belay has no Enterprise builds, so it takes the Community build of that release. */
+const isConverted = (document: Loose): boolean =>
+  document['apiVersion'] === MONGODB_COM || isMap(mapAt(document, 'spec')['kubernetes']);
+
+/** The build for an exact version of `mongodb.com/v1`. Belay has no Enterprise builds, so it takes the Community build of that release. */
 function declaredBuild(version: string): string | undefined {
-  const build = preferenceOf(version) ?? version;
+  const build = /^(\d+\.\d+\.\d+)-\D.{0,30}$/.exec(version)?.[1] ?? version;
   return isExactVersion(build) ? build : undefined;
 }
 
@@ -151,20 +150,14 @@ function recordedVersion(stored: StoredObject<'MongoDB'> | null): string {
   );
 }
 
-/**
- * The build that a document asks for. Null when there is nothing to choose. In `mongodb.com/v1` on
- * hosts, a Community or Enterprise release is only a preference.
- */
+/** The series that a document asks for. Null when there is nothing to choose. */
 function requestOf(document: Loose, stored: StoredObject<'MongoDB'> | null): BuildRequest | null {
   const recorded = recordedVersion(stored);
   const current = distributionOf(recorded) === undefined ? undefined : recorded;
-  const isConverted = document['apiVersion'] === MONGODB_COM || isMap(mapAt(document, 'spec')['kubernetes']);
-  const given = mapAt(document, 'spec')['version'] ?? (isConverted ? null : seriesOf(recorded));
+  const given = mapAt(document, 'spec')['version'] ?? (isConverted(document) ? null : seriesOf(recorded));
   if (typeof given !== 'string') return null;
-  const preferred = isConverted ? preferenceOf(given) : undefined;
-  const parsed = resolveVersion(preferred ?? given);
-  if (parsed.kind === 'refused' || (parsed.kind === 'exact' && preferred === undefined)) return null;
-  return { series: parsed.series, preferred, current };
+  const parsed = resolveVersion(given);
+  return parsed.kind === 'series' ? { series: parsed.series, current } : null;
 }
 
 /** `backup` is the one that fills a new database. */
@@ -178,20 +171,6 @@ const needsOf = (
     listAt(spec, 'backup', 'schedules').some((schedule) => textAt(schedule, 'type') === 'physical'),
   ...(backup && { icu: backupIcu(backup), backupVersion: backup.status?.mongodbVersion }),
 });
-
-const preferenceOf = (version: string): string | undefined =>
-  /^(\d+\.\d+\.\d+)(-\D.{0,30})?$/.exec(version)?.[1];
-
-/** Re-applying a document changes no binary. An object without the annotation counts as re-applied. */
-function keepsBuild(
-  { series, preferred, current }: BuildRequest,
-  stored: StoredObject<'MongoDB'> | null,
-): boolean {
-  if (seriesOf(current ?? '') !== series) return false;
-  return (
-    preferred === undefined || preferred === (stored?.metadata.annotations[REQUESTED_VERSION] ?? preferred)
-  );
-}
 
 /** A new database waits for a host that offers its series, except on Zerops, where no host exists before a build is chosen. */
 function unresolvedProblems({ series, current }: BuildRequest, spec: Loose): readonly Problem[] {

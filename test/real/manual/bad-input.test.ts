@@ -19,6 +19,7 @@ import { statusOf } from '../../../src/cli/core/display/status.ts';
 import { generateMasterKeyText } from '../../../src/security/seal.ts';
 import { Database } from '../../support/database.ts';
 import { replicaSet } from '../../support/documents.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
 import { freePorts, kill, LONG, lineOf, Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -63,7 +64,7 @@ kind: MongoDB
 metadata: {name: exported, uid: other, resourceVersion: "4711"}
 spec:
   type: Standalone
-  version: 8.0.5-ent
+  version: ${MONGODB_8}-ent
   resources: {cpu: 2}
   statefulSet:
     spec: {template: {spec: {containers: [{name: mongodb-enterprise-database, resources: {limits: {memory: 1Gi}}}]}}}

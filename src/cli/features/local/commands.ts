@@ -4,15 +4,13 @@ import { type Problem, usage } from '../../../base/error.ts';
 import { withOptionalCertificates } from '../../../model/convert/optionalCertificates.ts';
 import {
   convertMongodbCom,
-  distributionOf,
   explain,
   KINDS,
   MONGODB_COM,
-  seriesOf,
   type Validation,
   validate,
 } from '../../../model/index.ts';
-import { mapAt, textAt } from '../../../model/schema/paths.ts';
+import { mapAt } from '../../../model/schema/paths.ts';
 import { type Context, inform, kindOf, printData, printResult } from '../../core/context.ts';
 import {
   noteText,
@@ -56,7 +54,6 @@ export async function convert(context: Context, files: readonly string[]): Promi
   const reports: Report[] = [...syntaxReports(problems)];
   const converted: unknown[] = [];
   for (const document of documents) {
-    const { value, warnings: versionNotes } = withSeries(document.value);
     const result = validate(document.value);
     if (result.problems.length > 0) {
       const error = { code: 'Invalid', message: '', problems: result.problems };
@@ -65,10 +62,10 @@ export async function convert(context: Context, files: readonly string[]): Promi
     }
     const notes = conversionNotes({
       ...result,
-      warnings: [...versionNotes, ...warningsOf(document, result.warnings)],
+      warnings: warningsOf(document, result.warnings),
     });
     for (const note of notes) inform(context, noteText(document, note.kind, note));
-    if (result.object !== undefined) converted.push(toBelayDocument(value));
+    if (result.object !== undefined) converted.push(toBelayDocument(document.value));
   }
   await report(context, reports);
   if (context.output === 'name') context.terminal.out((await Promise.all(converted.map(nameOf))).join('\n'));
@@ -76,19 +73,6 @@ export async function convert(context: Context, files: readonly string[]): Promi
     await printData(context, converted.length === 1 ? converted[0] : converted);
   else if (converted.length > 0) context.terminal.out(await asYamlStream(converted));
   if (reports.length > 0) throw new Exit(EXIT.refused);
-}
-
-/** In `mongodb.com/v1` a Community release is a preference. In `belay.dev/v1` it would replace the running build. */
-function withSeries(value: unknown): { readonly value: unknown; readonly warnings: readonly Problem[] } {
-  const version = textAt(value, 'spec', 'version') ?? '';
-  if (textAt(value, 'apiVersion') !== MONGODB_COM || distributionOf(version) !== 'community')
-    return { value, warnings: [] };
-  const series = seriesOf(version);
-  const message = `${version} becomes series ${series}, so an existing database keeps its build; write ${version} in the output to require that Community release`;
-  return {
-    value: { ...mapAt(value), spec: { ...mapAt(value, 'spec'), version: series } },
-    warnings: [{ path: 'spec.version', message }],
-  };
 }
 
 /** The conversion report, followed by the warnings that are not part of it. */

@@ -96,8 +96,7 @@ test.each([
     'multiple.data  is overridden',
     resource(`${RS}, podSpec: {persistence: {single: {storage: 5Gi}, multiple: {data: {storage: 50Gi}}}}`),
   ],
-  ['no backups are taken', resource(`${RS}, backup: {mode: enabled}`)],
-  ['if it belongs in spec, indent it', `${resource(RS)}${TLS}`],
+  ['if it belongs in spec, indent it', `${resource(RS)}logLevel: WARN`],
 ])('apply and convert both warn once: %s', async (warning, input) => {
   for (const { code, err } of [await dryRun(input), await convert(input)])
     expect([code, err.split(warning).length - 1], err).toEqual([0, 1]);
@@ -107,6 +106,8 @@ test.each([
   ['remove the quotes', resource('type: ReplicaSet, members: "3"')],
   ['remove the quotes', resource(SH.replace('shardCount: 1', 'shardCount: "1"'))],
   ['remove the quotes', `${ORDERS_YAML}  paused: "true"`],
+  ['no backups are taken', resource(`${RS}, backup: {mode: enabled}`)],
+  ['if it belongs in spec, indent it', `${resource(RS)}${TLS}`],
   ['MultiCluster is not supported', resource('type: ShardedCluster, topology: MultiCluster')],
   [
     'only PerconaServerMongoDB is supported',
