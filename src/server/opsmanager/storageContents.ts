@@ -15,7 +15,9 @@ import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import {
   candidateOf,
   importBackup,
+  importNeeded,
   type ListedBackup,
+  withoutDispensable,
 } from '../../mongodb/effects/protection/backup/catalog/imports.ts';
 import type { Candidate } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { selectorFor } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
@@ -134,15 +136,17 @@ export async function resolveDataSource(
   if (database?.metadata.deletionTimestamp === null && !hasNoData)
     return { dataSource: namedSource(database.spec) ?? null };
   const entries = await contentsOf(deps, await storageNamed(call, wanted.storage), RESTORED_FOR, '');
-  const chosen = selectInStorage(entries.map(candidateOf), wanted, project.namespace);
+  const isLatest = (wanted.backup ?? wanted.pointInTime ?? wanted.oplogPosition) === undefined;
+  const listed = entries.map(candidateOf);
+  const chosen = selectInStorage(isLatest ? withoutDispensable(listed) : listed, wanted, project.namespace);
   if (!chosen.ok) throw invalidRequest([{ path: 'spec.dataSource', message: chosen.error }]);
   const { backup, pointInTime, oplogPosition } = chosen.value;
-  audit.changed = (await importBackup(deps.store, backup.listed)) !== null;
-  audit.target = `Backup/${backup.name}`;
-  const isLatest = (wanted.backup ?? wanted.pointInTime ?? wanted.oplogPosition) === undefined;
+  const name = await importNeeded(deps.store, backup.listed);
+  audit.changed = name !== backup.listed.existing?.metadata.name;
+  audit.target = `Backup/${name}`;
   const { pauseExpiry = isLatest ? false : undefined, allowLessProtection } = wanted;
   return {
-    dataSource: { backup: backup.name, pointInTime, oplogPosition, pauseExpiry, allowLessProtection },
+    dataSource: { backup: name, pointInTime, oplogPosition, pauseExpiry, allowLessProtection },
   };
 }
 
@@ -192,11 +196,10 @@ export async function backupForTime(
   if (!select(candidates, wanted).ok && wanted.time < Date.parse(metadata.creationTimestamp))
     for await (const entries of storageContents(call))
       for (const entry of entries)
-        if (entry.existing === undefined && entry.status.prefix?.startsWith(`${namespace}/`))
+        if (entry.existing?.status?.state !== 'Succeeded' && entry.status.prefix?.startsWith(`${namespace}/`))
           candidates.push({ ...candidateOf(entry), type: entry.spec.type });
   const chosen = select(candidates, wanted);
   if (!chosen.ok) throw invalid(chosen.error);
   const listed = candidates.find((candidate) => candidate === chosen.value)?.listed;
-  if (listed !== undefined) await importBackup(call.deps.store, listed);
-  return chosen.value.name;
+  return listed === undefined ? chosen.value.name : importNeeded(call.deps.store, listed);
 }

@@ -98,7 +98,7 @@ function refuseIncompleteListing({ informer }: Deps, { desired }: Search, storag
   if (known !== undefined)
     throw permanent(
       'StorageUnavailable',
-      `it lists no backups, although backup ${known.metadata.name} was stored at ${known.status?.destination}`,
+      `it lists no backups, although backup ${known.metadata.name} was stored at ${known.status?.destination}; if the backups are gone for good, delete each, as with ${belay(namespace, 'backup', 'delete', known.metadata.name)}`,
     );
 }
 

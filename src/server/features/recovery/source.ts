@@ -7,11 +7,13 @@ import { valueAt } from '../../../model/schema/paths.ts';
 import {
   candidateOf,
   importBackup,
+  importNeeded,
   type ListedBackup,
+  withoutDispensable,
 } from '../../../mongodb/effects/protection/backup/catalog/imports.ts';
 import { succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { withOriginalNames } from '../../../mongodb/plan/protection/backup/catalog/discovery.ts';
-import { needsOf } from '../../../mongodb/plan/protection/backup/catalog/needs.ts';
+import { needsOf, snapshotsOf } from '../../../mongodb/plan/protection/backup/catalog/needs.ts';
 import {
   chooseRecoverySource,
   isDirectoryOf,
@@ -92,9 +94,10 @@ export async function findRecoverySource(
     lost.needsOnlyRecord &&
     toCheck.length === 1 &&
     backups.find(({ status }) => status.prefix === toCheck[0]);
+  const candidates = wanted === undefined ? withoutDispensable(backups) : backups;
   const chosen = any
     ? ok(any)
-    : chooseRecoverySource({ namespace: lost.namespace, directories, backups, adopted }, wanted);
+    : chooseRecoverySource({ namespace: lost.namespace, directories, backups: candidates, adopted }, wanted);
   if (!chosen.ok) return chosen;
   if (chosen.value === null) return ok(null);
   const { prefix = '' } = chosen.value.status;
@@ -117,8 +120,11 @@ export async function importSource(
   const existing = await listAll(store, 'Backup', { namespace: backup.listed.namespace });
   const taken = existing.map(({ metadata }) => metadata.name);
   const renamed = keepsNames ? backups : withOriginalNames(backups, taken);
-  for (const each of renamed) await importBackup(store, each);
-  return candidateOf(renamed[backups.indexOf(backup.listed)] ?? backup.listed).name;
+  const chosen = renamed[backups.indexOf(backup.listed)] ?? backup.listed;
+  const snapshot = snapshotsOf(renamed).get(chosen);
+  for (const each of renamed)
+    if (each !== chosen) await (each === snapshot ? importNeeded : importBackup)(store, each);
+  return importNeeded(store, chosen);
 }
 
 export const writableStorages = async (

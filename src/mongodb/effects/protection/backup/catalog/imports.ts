@@ -1,6 +1,7 @@
 /** Lists the directories of a storage, and relates the backups in them to Backup objects. */
 
 import { posix } from 'node:path';
+import { ignoring } from '../../../../../base/error.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Store } from '../../../../../engine/store.ts';
 import { storedNameOf } from '../../../../../model/kinds/backup.ts';
@@ -10,7 +11,7 @@ import type { DiscoveredBackup } from '../../../../plan/protection/backup/catalo
 import { withListedRange, withRange } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import type { Candidate } from '../../../../plan/protection/backup/catalog/selection.ts';
 import { hasOplog, reachOf } from '../../../../plan/protection/backup/catalog/selection.ts';
-import type { RecoveryPoint } from '../../../../plan/protection/backup/types.ts';
+import type { BackupStatus, RecoveryPoint } from '../../../../plan/protection/backup/types.ts';
 import type { Work } from '../../../core/work.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
 import { succeeded } from '../storage/storages.ts';
@@ -73,21 +74,58 @@ export function candidateOf(listed: ListedBackup): Candidate & { readonly listed
   return { listed, name: existing?.metadata.name ?? name, status: { ...status, problem } };
 }
 
+const isDeleting = ({ existing }: ListedBackup): boolean => Boolean(existing?.metadata.deletionTimestamp);
+
+/** Leaves out a backup that is being deleted if another one reaches as far. */
+export const withoutDispensable = (all: readonly ListedCandidate[]): readonly ListedCandidate[] =>
+  all.filter(
+    (backup) =>
+      !isDeleting(backup.listed) ||
+      !all.some(
+        (other) =>
+          !isDeleting(other.listed) &&
+          other.status.problem === undefined &&
+          other.status.prefix === backup.status.prefix &&
+          reachOf(other) >= reachOf(backup),
+      ),
+  );
+
+/** The status of an existing Backup whose files the storage has listed as complete. The Backup keeps its database. */
+function listedStatus(known: Partial<BackupStatus>, listed: BackupStatus): Partial<BackupStatus> {
+  if (known.source?.uid === listed.source?.uid) return listed;
+  if (known.state === 'Succeeded') return withRange(known, withListedRange(known, listed));
+  return { ...listed, ...(known.source && { source: known.source }) };
+}
+
 /**
  * Returns the Backup if it is new. It has no finalizer, so deleting it leaves its files: another installation may still own
- * them. An existing one gets the oplog that was saved since its status was written.
+ * them. An existing one gets what has happened on the storage since its status was written: its completion, and later oplog.
  */
-export async function importBackup(
-  store: Store,
-  { existing, ...backup }: ListedBackup,
-): Promise<BackupObject | null> {
+export async function importBackup(store: Store, listed: ListedBackup): Promise<BackupObject | null> {
+  const { existing, ...backup } = listed;
   if (existing === undefined) return store.create<'Backup'>({ kind: 'Backup', ...backup });
-  const known = existing.status ?? {};
-  const wasImported = known.source?.uid === backup.status.source?.uid;
-  if (!wasImported && known.state !== 'Succeeded') return null;
-  const value = wasImported ? backup.status : withRange(known, withListedRange(known, backup.status));
+  if (isDeleting(listed)) return null;
+  const value = listedStatus(existing.status ?? {}, backup.status);
   await store.commit({ status: [{ key: keyOf(existing), uid: existing.metadata.uid, value }] });
   return null;
+}
+
+/**
+ * Gives a backup that a recovery needs a Backup that can be restored, and returns its name. A Backup that is Missing or being
+ * deleted is replaced, because the storage check's result and the deletion belong to its uid.
+ */
+export async function importNeeded(store: Store, listed: ListedBackup): Promise<string> {
+  const { existing, ...backup } = listed;
+  if (existing === undefined || !(isDeleting(listed) || existing.status?.state === 'Missing')) {
+    await importBackup(store, listed);
+    return candidateOf(listed).name;
+  }
+  const { name, labels, annotations, finalizers } = existing.metadata;
+  const status = listedStatus(existing.status ?? {}, backup.status);
+  // Whoever has deleted the name, such as the operator, would delete it again.
+  const kept = !isDeleting(listed) && { name, labels, annotations, spec: existing.spec, status };
+  await store.update(keyOf(existing), { delete: true, finalizers: [] }).catch(ignoring('NotFound'));
+  return (await store.create({ kind: 'Backup', ...backup, ...kept, finalizers })).metadata.name;
 }
 
 export type ListedCandidate = ReturnType<typeof candidateOf>;
