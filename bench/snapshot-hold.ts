@@ -7,7 +7,7 @@ import type { Collection, MongoClient } from 'mongodb';
 import { KIB, MIB, MINUTE, type Millis, SECOND } from '../src/base/units.ts';
 import { applyS3Storage, Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
-import { installRelease, PREVIOUS_RELEASE } from '../test/support/release.ts';
+import { installRelease } from '../test/support/release.ts';
 import { resticEnvironment } from '../test/support/restic.ts';
 import { startS3 } from '../test/support/s3.ts';
 import { type SlowBucket, serveSlowBucket } from '../test/support/slowBucket.ts';
@@ -157,7 +157,7 @@ async function* measure(database: Database, trial: Trial): AsyncGenerator<BenchR
     const idle = await trial.underUpdates(() => sleep(30 * SECOND));
     const fast = await trial.snapshot(method, free);
     const detail = { megabytes: MEGABYTES, load: fast.load };
-    yield compared(`${method}: CPU, against two passes of ${PREVIOUS_RELEASE}`, fast.cpu, 'ms', oldFree.cpu, {
+    yield compared(`${method}: CPU, against two passes of 0.7.0`, fast.cpu, 'ms', oldFree.cpu, {
       ratioAtMost: 1.3,
       detail,
     });
@@ -166,13 +166,10 @@ async function* measure(database: Database, trial: Trial): AsyncGenerator<BenchR
       detail,
     });
     const { hold, load } = await trial.snapshot(method, SLOW_LINK);
-    yield compared(
-      `${method}: hold at 5 MB/s, against ${PREVIOUS_RELEASE}`,
-      hold,
-      'ms',
-      oldSlow[method].hold,
-      { ratioAtMost: 0.2, detail: { load } },
-    );
+    yield compared(`${method}: hold at 5 MB/s, against 0.7.0`, hold, 'ms', oldSlow[method].hold, {
+      ratioAtMost: 0.2,
+      detail: { load },
+    });
   }
   const { longest, load } = await trial.snapshot('Online', SLOW_LINK, () => trial.burst());
   yield measured('longest write, with 5 GiB of writes during the upload', longest, 'ms', {
@@ -185,7 +182,7 @@ export async function* run(): AsyncGenerator<BenchResult> {
   const s3 = await startS3();
   const bucket = await serveSlowBucket(s3.endpointUrl);
   const stack = await Stack.start({
-    executable: await installRelease(PREVIOUS_RELEASE),
+    executable: await installRelease('0.7.0'),
     env: await resticEnvironment(),
   });
   stack.patience = 60 * MINUTE;

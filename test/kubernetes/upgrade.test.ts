@@ -166,7 +166,7 @@ test.runIf(ownCluster())(
         .command({ getCmdLineOpts: 1 });
       return parsed.net.tls.mode;
     };
-    expect([await tlsMode('fresh'), await tlsMode('single')]).toEqual(['preferTLS', 'disabled']);
+    expect([await tlsMode('fresh'), await tlsMode('single')]).toEqual(['preferTLS', 'preferTLS']);
 
     // The user's certificates replace those that Belay has issued.
     const ca = await makeCertificate('ca');
@@ -184,10 +184,11 @@ test.runIf(ownCluster())(
 );
 
 test.runIf(ownCluster())(
-  `pods of ${FIRST_CHART} stop the upgrade, and reach this release through ${PREVIOUS_RELEASE}`,
+  `pods of ${FIRST_CHART} stop the upgrade, and reach this release through 0.7.0 and ${PREVIOUS_RELEASE}`,
   LIMIT,
   async () => {
     const { belay, team, problem, upgradeByManual, runRemedy, untilImage } = await install(FIRST_CHART);
+    const earlier = await loadRelease(ownCluster()!, '0.7.0');
     const previous = await loadRelease(ownCluster()!, PREVIOUS_RELEASE);
     const upgradeTo = async (chart: string, ...flags: readonly string[]): Promise<void> => {
       await applyCrds(chart);
@@ -197,7 +198,7 @@ test.runIf(ownCluster())(
     await team.apply(mongodb('orders', { members: 1, version: '8.0.5' }));
     await team.phase('mdb/orders', 'Running');
     const { writer } = await startWriter(team, 'orders');
-    await upgradeTo(previous.chart, `--set=image=${previous.image}`, '--wait');
+    await upgradeTo(earlier.chart, `--set=image=${earlier.image}`, '--wait');
     await team.kubectl('wait', 'secret/orders-recovery-record', '--for=create', '--timeout=5m');
     const before = await team.processes('orders');
 
@@ -207,15 +208,18 @@ test.runIf(ownCluster())(
     );
     await helm(['rollback', 'belay', '-n', belay.namespace, '--wait']);
     expect(await team.processes('orders')).toEqual(before);
-    await upgradeTo(previous.chart, `--set=database.image=${previous.image}`, '--wait');
+    await upgradeTo(earlier.chart, `--set=database.image=${earlier.image}`, '--wait');
+    await untilImage('orders', earlier.image);
+
+    await upgradeTo(previous.chart, `--set=image=${previous.image}`, '--wait');
+    await problem('orders', 'AgentsOutdated', 'is pinned');
+    await runRemedy('orders', 'OtherBuild');
+    await upgradeTo(previous.chart, '--set=database.image=', '--wait');
+    await problem('orders', 'AgentsOutdated', 'interrupts the database');
+    await runRemedy('orders', 'AgentsOutdated');
     await untilImage('orders', previous.image);
 
     await upgradeByManual();
-    await problem('orders', 'AgentsOutdated', 'is pinned');
-    await runRemedy('orders', 'OtherBuild');
-    await belay.upgrade({ database: { image: '' } });
-    await problem('orders', 'AgentsOutdated', 'interrupts the database');
-    await runRemedy('orders', 'AgentsOutdated');
     await untilImage('orders', setting('BELAY_TEST_IMAGE'));
     await writer.proceeds();
     expect((await writer.stop()).lost).toBe(0);

@@ -12,7 +12,9 @@ import { BELAY, ROOT, Stack, terminate } from '../../support/stack.ts';
 import { useFakeZerops } from '../../support/zerops/site.ts';
 
 // The isolated run cannot download.
-beforeAll(() => Promise.all([installRelease('0.6.0'), installRelease('0.7.0')]).then(() => {}));
+beforeAll(() =>
+  Promise.all([installRelease('0.6.0'), installRelease('0.7.0'), installRelease('0.8.0')]).then(() => {}),
+);
 
 /** A release bundles its agent with a development dependency, which this copy of it finds in the checkout. */
 async function withBundler(release: Release, directory: string): Promise<string> {
@@ -69,7 +71,7 @@ isolated('upgrading the agents on Zerops', import.meta.filename, () => {
       expect(await orders.ready()).toMatchObject({ connectionString });
     };
 
-    await upgradeTo(await withBundler(PREVIOUS_RELEASE, directory));
+    await upgradeTo(await withBundler('0.7.0', directory));
     await untilAgents('0.6.0');
     await orders.underWrites(async () => {
       const script = [
@@ -89,11 +91,13 @@ isolated('upgrading the agents on Zerops', import.meta.filename, () => {
         'sh',
         ...script,
       );
-      await untilAgents(PREVIOUS_RELEASE);
+      await untilAgents('0.7.0');
     });
 
     const services = [...fake.services.keys()];
     await orders.underWrites(async () => {
+      await upgradeTo(await withBundler(PREVIOUS_RELEASE, directory));
+      await untilAgents(PREVIOUS_RELEASE);
       await upgradeTo(BELAY);
       await untilAgents(pkg.version);
     });

@@ -25,7 +25,7 @@ import {
 } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack } from '../../support/stack.ts';
 
 /** The host's second address, which its agent does not declare. */
 const PUBLIC_ADDRESS = '198.51.100.1';
@@ -42,7 +42,6 @@ let betweenMarks: string;
 
 const belay = (command: string) => stack.run(...command.split(' '));
 const ordersOf = async (db: Database) => (await contents(db))['shop.orders'];
-const startAgent = () => stack.startAgent('local', { address: CONTROL });
 const listeners = () => execFileSync('ss', ['-Hltnp'], { encoding: 'utf8' }).split('\n');
 const listensEverywhere = () => listeners().some((line) => /(0\.0\.0\.0|\*):\d+ .*"mongod"/.test(line));
 
@@ -72,7 +71,7 @@ isolated('an installation of 0.7.0 with the old defaults is upgraded', import.me
       Stack.start({ executable, agents: [], env: await pbmEnvironment() }),
       startS3(),
     ]);
-    await startAgent();
+    await stack.startAgent('local', { address: CONTROL });
     await applyPassword(stack);
     await applyS3Storage(stack, s3, 'bucket', ENCRYPTION);
     const storage = 'bucket';
@@ -115,12 +114,8 @@ isolated('an installation of 0.7.0 with the old defaults is upgraded', import.me
     dumps.underWrites(async () => {
       const pids = stack.mongods();
       expect(listensEverywhere()).toBe(true);
-      await terminate(stack.server.process);
-      stack.executable = BELAY;
-      stack.server = await stack.startServer('server');
-      await new Backups(dumps).take('with-old-agent', { type: 'logical' });
-      await terminate(stack.agents.get('local'));
-      await startAgent();
+      await new Backups(dumps).take('under-writes', { type: 'logical' });
+      await stack.upgrade();
       const receiver = await addReceiver(stack);
       await untilUnsafe(idle, ['BackupsOffByOldDefault', 'ListensOnAllAddresses', 'StorageKeysExposed']);
       await untilUnsafe(dumps, ['ListensOnAllAddresses', 'StorageKeysExposed', 'UnencryptedByOldDefault']);
@@ -145,7 +140,7 @@ isolated('an installation of 0.7.0 with the old defaults is upgraded', import.me
     const again = new Database(stack, 'gone-again', {});
     expect(await Promise.all([idle, again, window].map(ordersOf))).toEqual([[1], [1], [1, 2]]);
     expect(await contents(dumps)).toEqual({ 'shop.orders': [1], 'shop.marks': [1] });
-    await restore(dumps, 'with-old-agent', { backup: 'with-old-agent' });
+    await restore(dumps, 'under-writes', { backup: 'under-writes' });
     expect((await contents(dumps))['shop.marks']).toEqual([1, 2]);
     await belay('delete mongodb gone-again --yes');
   });

@@ -8,7 +8,7 @@ import { pbmEnvironment } from '../../support/pbm.ts';
 import { installRelease } from '../../support/release.ts';
 import { contents, insert, ONE_MEMBER, restore, WITH_PITR } from '../../support/restores.ts';
 import { startS3 } from '../../support/s3.ts';
-import { BELAY, Stack, terminate } from '../../support/stack.ts';
+import { Stack } from '../../support/stack.ts';
 
 test('PBM stops or loses the keys, no member restarts, and the alert lasts until the keys are new', async () => {
   const [executable, env, s3] = await Promise.all([installRelease('0.7.0'), pbmEnvironment(), startS3()]);
@@ -30,15 +30,9 @@ test('PBM stops or loses the keys, no member restarts, and the alert lasts until
   expect(await withKeys(saving)).toEqual(['pbmBackups', 'pbmCmd', 'pbmConfig']);
   const pids = stack.mongods();
 
-  await terminate(stack.server.process);
-  stack.executable = BELAY;
-  stack.server = await stack.startServer('server');
+  await stack.upgrade();
   await stack.until(async () => (await idleBackups.agents()).length === 0, 'no pbm-agent');
-  const { problems } = await savingBackups.untilProblem('StorageKeysExposed');
-  expect(JSON.stringify(problems)).toContain('upgrade the agent on local');
-
-  await terminate(stack.agents.get('local'));
-  await stack.startAgent('local');
+  await savingBackups.untilProblem('StorageKeysExposed');
   for (const db of [idle, saving])
     await expect.poll(() => withKeys(db), { timeout: stack.patience }).toEqual([]);
   await idleBackups.untilProblem('StorageKeysExposed');

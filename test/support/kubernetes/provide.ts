@@ -45,7 +45,9 @@ export async function start(
     pbmBuild(),
     installWeed(),
     installVault(),
-    ...[FIRST_CHART, PREVIOUS_RELEASE].map((release) => installRelease(release).catch(() => {})),
+    ...([FIRST_CHART, '0.7.0', PREVIOUS_RELEASE] as const).map((release) =>
+      installRelease(release).catch(() => {}),
+    ),
   ]);
   await Promise.all([installMonitoring(), installLua()]);
   startCluster(directory, detached);

@@ -8,8 +8,8 @@ const LISTED = 12;
 
 const REMEDIES = {
   hosts: `on each host, install this release and run belay setup agent; this restarts no member`,
-  kubernetes: `for pods, run helm rollback, upgrade the chart of ${OLDEST_AGENT} with --set database.image=THE_${OLDEST_AGENT}_IMAGE, wait until every MongoDB is Running, and upgrade again with --set database.image= (docs/tasks/kubernetes.md#upgrade)`,
-  zerops: `for Zerops, run Belay ${OLDEST_AGENT}, and recreate each member's runtime under a maintenance lock (docs/tasks/zerops.md#upgrade-the-agents)`,
+  kubernetes: `for pods, run helm rollback, upgrade to ${OLDEST_AGENT} with --set database.image=, and wait until its pods have replaced these, following the remedy of any problem AgentsOutdated (docs/tasks/upgrade-belay.md#if-the-upgrade-stops)`,
+  zerops: `for Zerops, run Belay ${OLDEST_AGENT} until it has replaced these agents (docs/tasks/zerops.md#upgrade-the-agents)`,
 };
 
 /** The error that names the agents that are too old; null if none is. `versions` has the version of each host's agent. */
