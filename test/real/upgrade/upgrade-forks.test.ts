@@ -71,13 +71,13 @@ afterAll(() => stack?.stop());
 
 test('the upgrade keeps the files and the result of the drill, and the last lost member returns afterwards', async () => {
   const files = await abandonedFiles(2);
-  const { drills } = await backups.untilSummary(({ drills }) => drills?.lastProven !== undefined);
+  const { drills } = await backups.untilDatabase(({ drills }) => drills?.lastProven !== undefined);
   await stack.upgrade();
   const later = await abandonedFiles(3);
   expect(later).toMatchObject(files);
   const documents = Object.keys(later).flatMap((file) => (file.includes('/shop.orders/') ? later[file] : []));
   expect(documents).toEqual([expect.stringContaining('_id'), documents[0]]);
-  expect((await db.ready()).backup?.drills).toEqual(drills);
+  expect((await db.ready()).drills).toEqual(drills);
   expect(await contents(db)).toEqual({ 'shop.orders': [1, 3] });
 });
 
