@@ -6,8 +6,10 @@ import { routes } from '../src/api/route.ts';
 import { kindsOf, refusedAmong } from '../src/base/losses.ts';
 import type { Loss, LossKind } from '../src/base/lossKinds.ts';
 import { SECOND } from '../src/base/units.ts';
+import { keyOf } from '../src/engine/informer.ts';
 import type { Endpoint } from '../src/server/http/route.ts';
 import { route } from '../src/server/opsmanager/route.ts';
+import { latestOfRunning } from '../src/server/opsmanager/storageContents.ts';
 import { apiRoutes } from '../src/server/routes.ts';
 import { type Situation, World } from './support/losses/world.ts';
 import type { Histories } from './support/plan/histories.ts';
@@ -243,6 +245,21 @@ test('the model has seen the losses', () => {
   expect([...lostSomewhere]).toEqual(
     expect.arrayContaining(['data', 'writes', 'restorable-times', 'backups', 'undo', 'protection']),
   );
+});
+
+test("the operator's data source from a storage has the last writes of a running source, or is refused", async () => {
+  const resolve = async (uploads: Situation['uploads'], query = {}) => {
+    const world = new World({ name: '', uploads }, 0);
+    await world.open();
+    onTestFinished(() => world.api.close());
+    const { deps, store } = world.api;
+    const existing = await store.get(keyOf(world.histories.backups.at(-1)!));
+    const target = await latestOfRunning({ deps, query, project: {} } as never, { existing } as never);
+    return target?.oplogPosition === existing?.status?.latest?.position ? 'archived before' : 'uploaded';
+  };
+  expect(await resolve('work')).toBe('uploaded');
+  await expect(resolve('fail')).rejects.toMatchObject({ status: 409, losses: [{ kind: 'writes' }] });
+  expect(await resolve('fail', { acceptLoss: 'writes' })).toBe('archived before');
 });
 
 test('a changing route without its losses does not compile', () => {

@@ -156,10 +156,13 @@ export const PROJECT = routes('Project', {
   resolveDataSource: {
     route: 'POST belay/dataSource',
     summary: 'Choose and import the backup that a new database starts from',
-    loses: [],
+    loses: ['writes'],
     role: 'operator',
     polled: true,
-    query: { emptyVolumes: textParameter('true: the volumes of the existing database are empty') },
+    query: {
+      emptyVolumes: textParameter('true: the volumes of the existing database are empty'),
+      acceptLoss,
+    },
     body: storageSourceSchema.required({ database: true }),
     responses: { 200: ['The source', object({ dataSource: fromModel(dataSourceSchema).nullable() })] },
   },

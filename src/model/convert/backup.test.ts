@@ -52,8 +52,3 @@ test.each(['disabled', 'terminated'])('mode %s turns backups off', (mode) => {
   expect(apply({}, off).problems).toEqual([]);
   expect(apply({ backup: { mode, enabled: true, ...POLICY } }).problems[0]?.message).toMatch(/conflicts/);
 });
-
-test('removing spec.backup from a belay.dev/v1 document warns', () => {
-  expect(warnings(apply({}, stored, 'belay.dev/v1'))).toMatch(/^spec.backup: was removed/);
-  expect(warnings(apply({ backup: POLICY }, stored, 'belay.dev/v1'))).toBe('');
-});

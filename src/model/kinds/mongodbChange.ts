@@ -37,7 +37,6 @@ export function changeProblems(stored: Loose, after: Loose): Found {
   checkShrinking(before, old, next, found.problems);
   checkVersionChange(before, old, next, found);
   checkTlsWithMembers(old, next, found.problems);
-  checkBackupRemoval(old, next, found.warnings);
   checkOptionChanges(before, after, found);
   found.problems.push(...kubernetesChangeProblems(before, next), ...adoptionChangeProblems(before, next));
   const migration = migrationChange(stored, next);
@@ -52,13 +51,6 @@ const awaitsDataSource = (before: Loose): boolean => valueAt(before, ['status', 
 const mayStartAgain = (before: Loose): boolean =>
   valueAt(before, ['spec', 'kubernetes']) !== undefined &&
   valueAt(before, ['metadata', 'annotations', 'belay.dev/kept-by-delete']) !== undefined;
-
-function checkBackupRemoval(old: Loose, next: Loose, warnings: Warning[]): void {
-  if (valueAt(old, ['backup', 'enabled']) !== true || next['backup'] !== undefined) return;
-  const message =
-    'was removed, which stops backups, point-in-time recovery and drills; existing backups stay';
-  warnings.push({ path: 'spec.backup', message, once: true });
-}
 
 const CLONE = 'take a backup and create a new database from it with spec.dataSource';
 /** For data that a clone refuses: another topology or feature compatibility version. */

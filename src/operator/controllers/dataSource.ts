@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto';
 import type { Input } from '../../api/client.ts';
 import type { OpsManager } from '../../api/opsManager.ts';
+import { addedAcceptances } from '../../model/kinds/acceptLoss.ts';
 import { recoversOwnData } from '../../model/kinds/dataSource.ts';
 import { hasStorageSource } from '../../model/kinds/storageSource.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
@@ -86,9 +87,11 @@ async function choose(scope: Scope, project: Project, wanted: Loose, isNew: bool
   await publishStorage(scope, project, String(wanted['storage']));
   try {
     const body = wanted as Input<OpsManager['POST belay/dataSource']>['body'];
-    const chosen = await scope
-      .asLeader(project)
-      .belay('POST belay/dataSource', { query: { emptyVolumes: isNew && lacksClaims(scope) }, body });
+    const acceptLoss = addedAcceptances(null, scope.resource.spec).join(',') || undefined;
+    const chosen = await scope.asLeader(project).belay('POST belay/dataSource', {
+      query: { emptyVolumes: isNew && lacksClaims(scope), acceptLoss },
+      body,
+    });
     return chosen.dataSource ?? undefined;
   } catch (error) {
     if (hasStatus(error, 409)) throw new Halt(pending('StorageNotReady', error.message));

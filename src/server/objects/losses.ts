@@ -13,7 +13,7 @@ import { isKind, type StoredObject } from '../../engine/store.ts';
 import { addedAcceptances, unusedEntry } from '../../model/kinds/acceptLoss.ts';
 import { CONFIRM_RETENTION_FIELD, retentionText } from '../../model/kinds/retention.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { booleanAt } from '../../model/schema/paths.ts';
+import { booleanAt, mapAt } from '../../model/schema/paths.ts';
 import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { lossesOf, type Request } from '../../mongodb/plan/losses/losses.ts';
 import { timeOf } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
@@ -26,6 +26,7 @@ async function changeRequests(
   deps: ApiDeps,
   current: StoredObject | null,
   next: StoredObject,
+  document: unknown,
 ): Promise<readonly Request[]> {
   const { name } = next.metadata;
   if (isKind(current, 'Host') && isKind(next, 'Host') && next.spec.lost && !current.spec.lost)
@@ -35,7 +36,13 @@ async function changeRequests(
   const planned = equalValues(current.spec.backup, next.spec.backup)
     ? undefined
     : { input: await sceneOf(deps, current), desired: desiredFrom(next) };
-  return [...restores, { type: 'ChangeDatabase', name, before: current.spec, after: next.spec, planned }];
+  const { mode, enabled } = mapAt(document, 'spec', 'backup');
+  const disablesBackups =
+    next.spec.backup === undefined && (mode === 'disabled' || mode === 'terminated' || enabled === false);
+  return [
+    ...restores,
+    { type: 'ChangeDatabase', name, before: current.spec, after: next.spec, disablesBackups, planned },
+  ];
 }
 
 /** Adds the consent in the fields of a document to that of its request. */
@@ -50,15 +57,18 @@ export function consentOf(current: StoredObject | null, next: StoredObject, cons
   };
 }
 
-/** The judged losses of replacing `current` with `next`. `ofTarget` are those of a restore's chosen target. */
+/** The judged losses of replacing `current` with `next`. `targeted` has the document, and the losses of a restore's chosen target. */
 export async function documentLosses(
   deps: ApiDeps,
   current: StoredObject | null,
   next: StoredObject,
   consent: Consent,
-  ofTarget: readonly Loss[],
+  targeted: { readonly document: unknown; readonly losses: readonly Loss[] },
 ): Promise<readonly Loss[]> {
-  const losses = [...ofTarget, ...(await changeRequests(deps, current, next)).flatMap(lossesOf)];
+  const losses = [
+    ...targeted.losses,
+    ...(await changeRequests(deps, current, next, targeted.document)).flatMap(lossesOf),
+  ];
   return withFieldRemedies(judgeLosses(losses, consentOf(current, next, consent)), current?.spec);
 }
 

@@ -231,7 +231,7 @@ async function applyOver(
     annotations: { ...admitted.annotations, ...versioned.annotations, ...approval },
   };
   const expected = dryRunResult(noted, current);
-  const losses = await documentLosses(deps, current, expected.object, conditions, targeted.losses);
+  const losses = await documentLosses(deps, current, expected.object, conditions, targeted);
   const window = defaultWindowFindings(document, current, expected.object, retentionAmong(losses));
   if (window.problems.length > 0) throw invalid(document, window.problems);
   const warnings = [

@@ -27,6 +27,9 @@ const changeSchema = z.object({
   includedNamespaces: unset,
 });
 
+/** A PATCH names the status or the schedule that it ends, so it is for that loss. */
+const NAMES_ITS_CHANGE = { acceptLoss: ['protection'] } as const;
+
 function policyOf({ config }: Published): Loose | undefined {
   const { backup } = mapAt(config, 'belay', 'spec');
   return isMap(backup) ? backup : undefined;
@@ -99,14 +102,18 @@ export const BACKUP_CONFIG_ROUTES: readonly ProjectRoute[] = [
       '/snapshotSchedule',
       'updateSnapshotSchedule',
       async (call) => {
-        const result = await editConfig(call, (current) => {
-          const snapshotSchedule = scheduleOf(current, withoutNulls(call.body));
-          const next = { ...current, resources: { ...current.resources, snapshotSchedule } };
-          const policy = policyOf(current);
-          return policy === undefined
-            ? next
-            : withPolicy(next, { ...policy, ...backupPolicy(snapshotSchedule, policy) });
-        });
+        const result = await editConfig(
+          call,
+          (current) => {
+            const snapshotSchedule = scheduleOf(current, withoutNulls(call.body));
+            const next = { ...current, resources: { ...current.resources, snapshotSchedule } };
+            const policy = policyOf(current);
+            return policy === undefined
+              ? next
+              : withPolicy(next, { ...policy, ...backupPolicy(snapshotSchedule, policy) });
+          },
+          NAMES_ITS_CHANGE,
+        );
         return { ...scheduleOf(result), ...idsOf(call) };
       },
     ),
@@ -124,9 +131,8 @@ async function changeStatus(call: ProjectCall): Promise<Json> {
       if (policy === undefined) return fromInactive(current, statusName, storage !== null);
       const ends = statusName === 'TERMINATING' || statusName === 'INACTIVE';
       return withPolicy(current, ends ? undefined : { ...policy, enabled: statusName === 'STARTED' });
-      // The new status says in so many words that the backups end.
     },
-    { acceptLoss: ['protection'] },
+    NAMES_ITS_CHANGE,
   );
   call.reply.status(202);
   return present(call, result);

@@ -1,8 +1,11 @@
 /** Lists the backups in a project's storages, and imports the one that a new database or a Restore names. */
 
+import { z } from 'zod';
+import { acceptLoss } from '../../api/losses.ts';
 import type { PROJECT } from '../../api/opsManager.ts';
 import type { ResponseOf } from '../../api/route.ts';
 import { BelayError } from '../../base/error.ts';
+import { describeLosses, refusedAmong } from '../../base/losses.ts';
 import { perObject } from '../../base/memo.ts';
 import { POSITION_EXAMPLE, pointOf } from '../../base/oplogPosition.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
@@ -19,7 +22,8 @@ import {
   type ListedBackup,
   withoutDispensable,
 } from '../../mongodb/effects/protection/backup/catalog/imports.ts';
-import type { Candidate } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
+import type { Candidate, RestoreTarget } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { selectorFor } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { selectInStorage } from '../../mongodb/plan/protection/backup/catalog/storageSource.ts';
 import type { StoredBackups } from '../../protocol/storageCommands.ts';
@@ -27,8 +31,9 @@ import { abortable } from '../../system/clock.ts';
 import { PolledWork } from '../../system/work.ts';
 import type { ApiDeps } from '../deps.ts';
 import { listStorage, withExisting } from '../features/backups/service.ts';
-import { ApiError, invalidRequest, notFound } from '../features/projects/errors.ts';
+import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
 import { backupsOn } from '../objects/backups.ts';
+import { chooseLatest } from '../objects/latestTarget.ts';
 import { databaseOf, ownObject, owns } from './objects.ts';
 import type { ProjectCall, ProjectCallOf } from './route.ts';
 
@@ -140,7 +145,9 @@ export async function resolveDataSource(
   const listed = entries.map(candidateOf);
   const chosen = selectInStorage(isLatest ? withoutDispensable(listed) : listed, wanted, project.namespace);
   if (!chosen.ok) throw invalidRequest([{ path: 'spec.dataSource', message: chosen.error }]);
-  const { backup, pointInTime, oplogPosition } = chosen.value;
+  const { backup } = chosen.value;
+  const { pointInTime, oplogPosition } =
+    (isLatest && (await latestOfRunning(call, backup.listed))) || chosen.value;
   const name = await importNeeded(deps.store, backup.listed);
   audit.changed = name !== backup.listed.existing?.metadata.name;
   audit.target = `Backup/${name}`;
@@ -148,6 +155,37 @@ export async function resolveDataSource(
   return {
     dataSource: { backup: name, pointInTime, oplogPosition, pauseExpiry, allowLessProtection },
   };
+}
+
+/** The latest target of a backup whose database this control plane runs, after that has uploaded its writes. */
+export async function latestOfRunning(
+  { deps, project, query }: ProjectCall,
+  { existing }: ListedBackup,
+): Promise<RestoreTarget | undefined> {
+  const source = existing && (await deps.store.get(databaseKeyOf(existing)));
+  if (!source || existing.status?.state !== 'Succeeded' || !isBackupOf(existing, source)) return undefined;
+  // The project's own database has lost its volumes, and their writes with them.
+  if (source.metadata.deletionTimestamp || owns(project, source)) return undefined;
+  const { namespace, name } = existing.metadata;
+  const refusal = (message: string): Error => invalidRequest([{ path: 'spec.dataSource', message }]);
+  const consent = parse(z.object({ acceptLoss }), query);
+  const { losses = [], ...latest } = await chooseLatest(
+    deps,
+    namespace,
+    { backup: name },
+    { dryRun: false, consent, refusal },
+  );
+  const refused = refusedAmong(losses);
+  if ('target' in latest && refused.length === 0) return latest.target;
+  const detail =
+    'waiting' in latest ? latest.waiting.message : `the data source lacks ${describeLosses(refused)}`;
+  throw new ApiError(
+    409,
+    'WRITES_NOT_ARCHIVED',
+    `${detail}; to continue without them, add writes to spec.acceptLoss`,
+    [],
+    losses,
+  );
 }
 
 /** Yields the backups of each of the project's storages. */

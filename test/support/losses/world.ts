@@ -55,7 +55,6 @@ export class World {
   #hasUnarchivedWrite = true;
   #isChanged = false;
   #state: State | undefined;
-  #waited: Millis = 0;
 
   constructor(situation: Situation, seed: number) {
     this.situation = situation;
@@ -177,14 +176,10 @@ export class World {
       },
     };
     const clock = {
-      now: () => this.histories.now + this.#waited,
-      // A wait passes a hundred times faster.
+      now: () => this.histories.now,
+      monotonic: () => performance.now(),
       at: (time: Millis, call: () => void) => {
-        const duration = time - clock.now();
-        const timer = setTimeout(() => {
-          this.#waited += duration;
-          call();
-        }, duration / 100);
+        const timer = setTimeout(call, time - this.histories.now);
         return () => clearTimeout(timer);
       },
     };
@@ -216,7 +211,6 @@ export class World {
     )
       kinds.add('backups');
     if (this.#isChanged) await this.#buildHistories().then(() => this.#storeBackups());
-    this.#waited = 0;
     return { kinds, times: timesWhere(false), ownTimes: timesWhere(true) };
   }
 

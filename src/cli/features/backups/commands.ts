@@ -1,22 +1,18 @@
 /** `belay backup` and `belay restore`. */
 
-import type { Waiting } from '../../../api/backups.ts';
-import { latestTarget } from '../../../api/latestTarget.ts';
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { refused, usage } from '../../../base/error.ts';
 import { refuseLosses } from '../../../base/losses.ts';
 import type { Loss } from '../../../base/lossKinds.ts';
-import { parsePosition, pointOf } from '../../../base/oplogPosition.ts';
+import { parsePosition } from '../../../base/oplogPosition.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import {
   type Candidate,
-  type RestoreTarget,
   reachOf,
   selectBackup,
-  selectorFor,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import {
   deletedSourceOf,
@@ -28,7 +24,7 @@ import { parseDirectory } from '../../../protocol/backupDirectory.ts';
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
 import { type Context, inform, kindOf, warn } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
-import { acceptLossQuery, type LossOptions, warnOfLosses } from '../../core/input/losses.ts';
+import { acceptLossQuery, type LossOptions } from '../../core/input/losses.ts';
 import { create, followJob, jobDocument, show, showResult } from '../../core/jobs.ts';
 import { flag, type Options, text, type WaitOptions } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
@@ -39,16 +35,8 @@ import { remove } from '../resources/delete.ts';
 import { print } from '../resources/get.ts';
 import { selectedCollections } from './collectionOptions.ts';
 import { commandLabels, refuseExistingClone, restoreOfSameCommand } from './repeated.ts';
-import {
-  candidateOf,
-  findDatabase,
-  LATEST,
-  listCandidates,
-  onStorage,
-  onWorkingStorage,
-  unsavedOplogFix,
-  workingCopy,
-} from './restorePoint.ts';
+import { candidateOf, findDatabase, LATEST, listCandidates, onStorage, workingCopy } from './restorePoint.ts';
+import { choose, findBackup, usersOf, wantsLatest } from './target.ts';
 
 /** Above the server's limit for listing a storage. */
 const SCAN_TIMEOUT: Millis = 5 * MINUTE;
@@ -75,111 +63,7 @@ const read = <Plural extends string>(
   name: string,
 ): Promise<ObjectOf<Plural>> => getObject(client, plural, namespace, name);
 
-const lacksTarget = ({ backup, time, position }: Options): boolean =>
-  (backup ?? time ?? position) === undefined;
-
-const wantsLatest = (options: Options): boolean => options['time'] === LATEST || lacksTarget(options);
-
 const fallbackOf = (options: Options): Loose => (options['storage'] === undefined ? {} : { fallback: false });
-
-function usersOf(options: Options): string | undefined {
-  if (flag(options, 'usersOnly')) return 'Only';
-  return flag(options, 'users') ? 'Include' : undefined;
-}
-
-/** The backup, and how far its oplog is replayed. `losses` are the writes that a restore of the latest data leaves out. */
-interface Choice {
-  readonly target: RestoreTarget & { readonly backup: string };
-  readonly losses?: readonly Loss[];
-}
-
-/** The control plane chooses the latest target. Without a database, the named backup can be of any. */
-async function chooseLatest(
-  context: Context,
-  database: string | undefined,
-  options: Options,
-): Promise<Choice> {
-  const { client, io } = context;
-  const storage = text(options, 'storage');
-  // A mistyped name must not look like a storage without backups.
-  if (storage !== undefined) await read(context, 'backupstorages', storage);
-  const request = {
-    database,
-    backup: text(options, 'backup'),
-    storage,
-    evenIfReplaced: !lacksTarget(options),
-    namespaces: options['collection'] as readonly string[] | undefined,
-    restoreAs: text(options, 'as'),
-    replace: flag(options, 'replace') || undefined,
-    users: usersOf(options),
-  };
-  const wait = {
-    call: client.call,
-    sleep: (millis: Millis) => io.sleep(millis, new AbortController().signal),
-    onWaiting: ({ message, fix }: Waiting) => inform(context, `waiting: ${message}; ${fix}`),
-  };
-  const namespace = text(options, 'backupNamespace') ?? context.namespace;
-  const dryRun = flag(options, 'plan');
-  const {
-    target,
-    notes,
-    losses = [],
-  } = await latestTarget(wait, namespace, request, { ...(options as LossOptions), dryRun });
-  for (const note of notes) warn(context, note);
-  if (!dryRun) warnOfLosses(context, losses);
-  return { target, losses };
-}
-
-async function choose(context: Context, database: string | undefined, options: Options): Promise<Choice> {
-  if (wantsLatest(options)) return chooseLatest(context, database, options);
-  const backup =
-    database === undefined ? String(options['backup']) : (await findBackup(context, database, options)).name;
-  return { target: { backup, pointInTime: text(options, 'time'), oplogPosition: text(options, 'position') } };
-}
-
-/** The named backup, or the one that reaches the time or the position. */
-async function findBackup(context: Context, database: string, options: Options): Promise<Candidate> {
-  const oplogPosition = text(options, 'position');
-  const point = pointOf({ pointInTime: text(options, 'time'), oplogPosition });
-  const candidates = await onStorage(context, await listCandidates(context), text(options, 'storage'));
-  const source = await findDatabase(context, database);
-  // The server looks for the files of a Missing backup again.
-  const missing = candidates.find(
-    ({ name, status }) =>
-      name === options['backup'] && status.state === 'Missing' && status.source?.name === database,
-  );
-  if (missing !== undefined) return missing;
-  const { collection: namespaces, as: restoreAs, replace } = options;
-  const select = selectorFor({ namespaces, restoreAs, replace, users: usersOf(options), oplogPosition });
-  const wanted = {
-    database,
-    uid: source?.metadata.uid,
-    backup: text(options, 'backup'),
-    // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
-    ...(flag(options, 'skipChecks') && options['backup'] !== undefined ? {} : point),
-  };
-  const chosen = select(candidates, wanted);
-  if (chosen.ok)
-    return onWorkingStorage(context, chosen.value, candidates, (others) => select(others, wanted));
-  const wait =
-    options['backup'] === undefined
-      ? unsavedOplogFix(source, point?.time ?? Number.NaN, context.now())
-      : undefined;
-  const storage = text(options, 'storage') ?? source?.spec.backup?.storage;
-  const precedesAll =
-    point &&
-    candidates.every(
-      ({ status }) => status.source?.name !== database || point.time < Date.parse(status.restoreTo ?? ''),
-    );
-  const earlier =
-    precedesAll && storage
-      ? `; if the storage has earlier ones, as after a recovery, run: ${belay(context.namespace, 'backup', 'import', storage)}`
-      : '';
-  throw refused(
-    chosen.error,
-    wait ?? `list the backups with: ${belay(context.namespace, 'backup', 'list', '-o', 'wide')}${earlier}`,
-  );
-}
 
 export async function createBackup(context: Context, options: Options, database: string): Promise<void> {
   const { type, compression, expireAfter } = options;

@@ -18,6 +18,8 @@ export interface DatabaseChange {
   readonly name: string;
   readonly before: MongoDBSpec;
   readonly after: MongoDBSpec;
+  /** A `mongodb.com/v1` document has disabled its backups, and its conversion has no `spec.backup`. */
+  readonly disablesBackups?: boolean;
   /** The planner's input before the change, and the desired state after it. Absent if `spec.backup` is unchanged. */
   readonly planned?: { readonly input: PlannerInput; readonly desired: Desired } | undefined;
 }
@@ -96,13 +98,13 @@ const stated = (path: string, description: string): Loss => ({
   path,
 });
 
-function backupProtectionLosses({ name, before, after }: DatabaseChange): readonly Loss[] {
+function backupProtectionLosses({ name, before, after, disablesBackups }: DatabaseChange): readonly Loss[] {
   const [old, next] = [before.backup, after.backup];
   if (!old?.enabled) return [];
   const all = `all further backups of ${name}`;
+  if (disablesBackups || next?.enabled === false) return [stated('spec.backup.enabled', all)];
   if (next === undefined)
     return [protection('spec.backup', all, 'keep spec.backup, or set its enabled to false')];
-  if (!next.enabled) return [stated('spec.backup.enabled', all)];
   const losses: Loss[] = [];
   if (old.recoveryWindow !== undefined && next.recoveryWindow === undefined) {
     const what = next.pitr.enabled ? 'the encryption of the saved oplog' : 'point-in-time recovery';

@@ -80,3 +80,16 @@ describe('convert and apply of a resource with certsSecretPrefix', () => {
     expect(await tlsOf('strict')).toMatchObject({ certsSecretPrefix: 'mdb', ca: 'my-ca' });
   });
 });
+
+test('the mode disabled says that the backups end, so it needs no consent', async () => {
+  const apply = (backup: Json) => {
+    const document = foreign({ name: 'modes' });
+    return cli.api.call('POST', '/api/v1/apply', {
+      body: { ...document, spec: { ...(document['spec'] as Json), backup } },
+    });
+  };
+  await apply({ storage: 'main' });
+  expect((await apply({ mode: 'disabled' })).body.losses).toMatchObject([
+    { kind: 'protection', refused: false },
+  ]);
+});
