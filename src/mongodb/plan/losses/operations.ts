@@ -42,8 +42,8 @@ const OPERATIONS: { readonly [Type in OperationType]: Lister<Type> } = {
   FinishAdoption: (_, { status }) => ({
     'way-back': `the way back to the old members; applications then need ${status?.connectionString} to restart`,
   }),
-  // The member's volume goes only when the others have its data.
-  Replace: nothing,
+  // Otherwise the member's volume goes only when the others have its data.
+  Replace: ({ member, discardData }) => ({ writes: discardData && `the writes that only ${member} has` }),
   Move: nothing,
   // Admission refuses these. Their objects have requests of their own.
   Backup: nothing,
