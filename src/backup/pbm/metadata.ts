@@ -30,6 +30,8 @@ export const backupMetadata = z.object({
   hb: timestamp.optional(),
   mongodb_version: z.string().default(''),
   fcv: z.string().default(''),
+  /** Empty unless only these namespaces were backed up, which Belay never asks for. */
+  nss: z.array(z.string()).nullish(),
   /** The balancer's mode before PBM stopped it. */
   balancer: z.string().optional(),
   replsets: z

@@ -133,7 +133,8 @@ const inspect = (
       context.progress('reading the oplog');
       const meta = await requireMetadata(files, backup);
       const { sentAfter, stagesAccounts = false } = context.entry();
-      const mayStage = sentAfter === undefined ? admittedUsers !== undefined : stagesAccounts;
+      const mayStage =
+        sentAfter === undefined ? admittedUsers !== undefined && !meta.nss?.length : stagesAccounts;
       const target = { meta, time, namespaces, stagesAccounts: mayStage };
       const sets = new Map<string, InspectedSet>();
       for (const { name } of skipChecks ? [] : meta.replsets) {

@@ -1,18 +1,20 @@
 /**
  * Keeps a backup's users and roles out of a replica set until its data is complete. PBM loads them into staging collections with
  * the data, and would put them in place before it replays the oplog. For a backup of selected namespaces it does not, so the
- * backup's alias has a selection that includes everything. The comparison with the backup's record checks the outcome.
+ * backup's alias has a selection that includes everything.
  */
 import { Readable } from 'node:stream';
 import type { Db, MongoClient } from 'mongodb';
+import { NotRestorable } from '../../../../backup/pbm/replay/inspect.ts';
 import { STAGED_ACCOUNTS } from '../../../../backup/pbm/replay/limits.ts';
 import { rawDocuments } from '../../../../collections/cursor.ts';
 import { insertRaw } from '../../../../collections/oplog/insert.ts';
 import { MAJORITY, NAMESPACE_NOT_FOUND, unless } from '../../../../driver/command.ts';
 import { BACKUP_ROLE } from '../../../../model/kinds/roleRules.ts';
+import { UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { disablePasswords } from '../../../core/database/disabledPasswords.ts';
 
-export const EVERYTHING_SELECTED: readonly string[] = ['*.*', 'admin.*'];
+export const EVERYTHING_SELECTED: readonly string[] = ['*.*', `admin.${STAGED_ACCOUNTS['system.users']}`];
 
 type Accounts = keyof typeof STAGED_ACCOUNTS;
 
@@ -46,6 +48,11 @@ export async function admitStagedAccounts(
   replacedPasswords: readonly string[] | undefined,
 ): Promise<void> {
   const admin = client.db('admin');
+  if (!(await admin.listCollections({ name: STAGED_ACCOUNTS['system.users'] }, { nameOnly: true }).hasNext()))
+    throw new NotRestorable(
+      'PBM did not leave the users to Belay, so restore with another release of PBM',
+      UNRELATED,
+    );
   const ids = own.map((user) => `admin.${user}`);
   const roles: readonly string[] = await admin
     .collection<{ _id: string }>('system.users')
