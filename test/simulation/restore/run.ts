@@ -146,7 +146,7 @@ export class RestoreRun {
       state: 'Succeeded',
       source: { uid: 'gone', name: 'old', type: shape.type, replicaSets },
       storage: 'disk',
-      prefix: 'default/old',
+      prefix: 'default/old-0123abcd',
       pbmName: 'snapshot',
       restoreTo: new Date(BEGIN - HOUR).toISOString(),
       restorableUntil: new Date(BEGIN).toISOString(),
