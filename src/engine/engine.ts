@@ -40,6 +40,8 @@ export class Engine {
   readonly leases: LeaseKeeper;
   readonly tasks: Tasks;
   readonly metrics: EngineMetrics = newMetrics();
+  /** By uid, the error code of each object whose last reconcile here has failed. */
+  readonly failing = new Map<string, string>();
   readonly #options: EngineOptions;
   readonly #queue: WorkQueue;
   readonly #pacer: Pacer;
@@ -144,7 +146,12 @@ export class Engine {
     const partition = this.leases.partitionOf(uid);
     this.#running[partition] = (this.#running[partition] ?? 0) + 1;
     try {
-      return await reconciler.reconcile(uid);
+      const next = await reconciler.reconcile(uid);
+      this.failing.delete(uid);
+      return next;
+    } catch (failure) {
+      this.failing.set(uid, asBelayError(failure).code);
+      throw failure;
     } finally {
       this.#running[partition]--;
     }
@@ -164,6 +171,7 @@ export class Engine {
     const belongs = (uid: string): boolean => partitions.has(this.leases.partitionOf(uid));
     for (const reconciler of this.#reconcilers.values()) reconciler.drop?.(belongs);
     this.tasks.drop(belongs);
+    for (const uid of this.failing.keys().filter(belongs)) this.failing.delete(uid);
   }
 
   #failed(key: string, failure: unknown, nextTryAt: number): void {

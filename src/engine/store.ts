@@ -253,6 +253,8 @@ export interface Store {
     readonly kinds?: readonly string[];
     readonly namespace?: string | undefined;
     readonly since?: string | undefined;
+    /** The most changes that the watch reads ahead. */
+    readonly chunk?: number;
     readonly signal: AbortSignal;
   }): AsyncIterable<ObjectEvent>;
 

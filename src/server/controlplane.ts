@@ -8,9 +8,11 @@ import type { ControlPlaneOptions, Shutdown } from './composition/options.ts';
 import { openState } from './composition/state.ts';
 import { readinessOf } from './core/readiness.ts';
 import { Pods } from './features/pods/pods.ts';
+import { OutdatedStatuses } from './objects/outdated.ts';
 
 export interface ControlPlane extends Core, Databases {
   readonly pods: Pods;
+  readonly outdated: OutdatedStatuses;
   /** `sha256:<hex>` of the CA, pinned by joining agents. */
   readonly caFingerprint: string;
   readiness(): Promise<Readiness>;
@@ -49,11 +51,14 @@ async function compose(options: ControlPlaneOptions, shutdown: Shutdown): Promis
   engine.onLeasesGained(() => void maintenance.switchState().catch(() => undefined));
   await engine.open();
   shutdown.resources.defer(() => engine.close());
+  const outdated = new OutdatedStatuses(engine, core.clock);
+  shutdown.producers.defer(outdated.observe());
   await pods.disruptions.open();
   return {
     ...core,
     ...databases,
     pods,
+    outdated,
     get caFingerprint() {
       return `sha256:${ca.authority.issuer}`;
     },

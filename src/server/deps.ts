@@ -19,6 +19,7 @@ import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
 import type { OidcOptions } from './auth/oidc.ts';
 import type { Releases } from './core/releases.ts';
+import type { OutdatedStatuses } from './objects/outdated.ts';
 
 export type { Identity };
 
@@ -46,6 +47,8 @@ export interface ApiDeps {
   readonly informer: Pick<Informer, 'get' | 'all' | 'onChange'>;
   /** The current ends of the open ranges. `store` applies them to what it returns, except in a watch; `informer` does not. */
   readonly archiveEnds: ArchiveEnds;
+  /** `store` and `informer` apply it to what they return, except in a watch of the store. */
+  readonly outdated: OutdatedStatuses;
   readonly agents: Agents;
   readonly storages: Storages;
   /** Owns the work that outlasts the request that began it. */

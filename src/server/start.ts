@@ -34,7 +34,7 @@ import type { ServerDeps } from './features/pods/pods.ts';
 import type { Endpoint } from './grpc/server.ts';
 import type { ServerFactory } from './http/app.ts';
 import type { MaintenanceEndpointOptions } from './maintenanceEndpoint.ts';
-import { withArchiveEnds } from './objects/currentStore.ts';
+import { currentObjects } from './objects/currentStore.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
 import { reconcileProjects } from './opsmanager/reconciler.ts';
 import { buildApi } from './routes.ts';
@@ -238,20 +238,17 @@ function apiDeps(
 ): Omit<ServerDeps, 'masterKey'> {
   const { store, agents, clock, tokens, engine, provider, watcher } = controlPlane;
   const members = new HostMembers(engine.informer);
-  const { archiveEnds } = provider;
-  const databaseMetrics = new DatabaseMetrics({
-    informer: engine.informer,
-    archiveEnds,
+  const objects = currentObjects(store, engine.informer, provider.archiveEnds, controlPlane.outdated);
+  const databaseMetrics = new DatabaseMetrics({ ...objects, agents, clock, watcher });
+  const metrics = makeMetrics({
+    engine: { metrics: engine.metrics, leases: engine.leases, informer: objects.informer },
     agents,
+    store,
     clock,
-    watcher,
   });
-  const metrics = makeMetrics({ engine, agents, store, clock });
   return {
     ...controlPlane,
-    store: withArchiveEnds(store, archiveEnds),
-    archiveEnds,
-    informer: engine.informer,
+    ...objects,
     zerops: options.zerops && {
       namespaces: options.zerops.namespaces ?? [],
       readProject: async () => controlPlane.zerops?.readProject(),

@@ -61,17 +61,20 @@ async function* follow(
   limit: number,
 ): AsyncGenerator<ObjectEvent> {
   let cursor = await start;
-  while (!query.signal.aborted && !feed.closed) {
-    const ticket = feed.ticket;
+  /** Returns whether more changes may be waiting. A function of its own, so that a sleeping watch holds no objects. */
+  async function* nextSlice(): AsyncGenerator<ObjectEvent, boolean> {
     const slice = await read(cursor, query, limit);
     if (slice.kept > cursor) throw gone(String(cursor), slice.kept);
     for (const change of slice.changes) {
-      if (query.signal.aborted) return;
+      if (query.signal.aborted) return false;
       yield change.event;
       cursor = change.version;
     }
-    if (slice.changes.length >= limit) continue;
-    cursor = Math.max(cursor, slice.head);
-    await feed.after(ticket, query.signal);
+    if (slice.changes.length < limit) cursor = Math.max(cursor, slice.head);
+    return slice.changes.length >= limit;
+  }
+  while (!query.signal.aborted && !feed.closed) {
+    const ticket = feed.ticket;
+    if (!(yield* nextSlice())) await feed.after(ticket, query.signal);
   }
 }

@@ -147,6 +147,7 @@ const BLOCKS = group({ source: 'Blocked', category: 'Changes', severity: 'warnin
   SnapshotRejected: "The server rejects an option of a member's configuration.",
   SplitIdentity: 'A member has a different replica set id.',
   Stalled: 'A wait makes no progress.',
+  StatusOutdated: "The control plane cannot update the status, because its store or the database's reconciles fail.",
   StoreRolledBack: "The control plane's store went back in time.",
   Superseded: 'A member has a history that its replica set has left, or another control plane has taken over.',
   TooStale: 'A secondary has fallen off the oplog.',

@@ -12,7 +12,8 @@ import { openAuditLog } from '../../../src/server/auth/auditLog.ts';
 import { HostMembers } from '../../../src/server/core/hostMembers.ts';
 import { DatabaseMetrics } from '../../../src/server/features/metrics/databases.ts';
 import { Pods, type ServerDeps } from '../../../src/server/features/pods/pods.ts';
-import { withArchiveEnds } from '../../../src/server/objects/currentStore.ts';
+import { currentObjects } from '../../../src/server/objects/currentStore.ts';
+import { OutdatedStatuses } from '../../../src/server/objects/outdated.ts';
 import { buildApi } from '../../../src/server/routes.ts';
 import { WorkGroup } from '../../../src/system/work.ts';
 import { makeRig, type Rig, type Running } from '../effects/rig.ts';
@@ -92,13 +93,13 @@ export async function makeApi(
     ca,
     log,
   });
+  const outdated = new OutdatedStatuses(control.engine, rig.clock);
+  outdated.observe();
   const base: ServerDeps = {
     pods,
-    store: withArchiveEnds(rig.store, control.provider.archiveEnds),
-    archiveEnds: control.provider.archiveEnds,
+    ...currentObjects(rig.store, objects, control.provider.archiveEnds, outdated),
     storages: control.provider.storages,
     work: new WorkGroup(log),
-    informer: objects,
     secrets: control.secrets,
     releases: rig.releases,
     masterKey: masterKeyFrom(new Uint8Array(32)),
@@ -129,7 +130,7 @@ export async function makeApi(
     databaseMetrics: (namespaces) =>
       new DatabaseMetrics({
         ...base,
-        informer: control.engine.informer,
+        informer: currentObjects(rig.store, control.engine.informer, base.archiveEnds, outdated).informer,
         agents: rig.fleet,
         clock: rig.clock,
       }).scrape(namespaces),

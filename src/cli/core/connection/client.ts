@@ -129,7 +129,8 @@ export class ApiClient {
           if (type === undefined) continue;
           const data: unknown = JSON.parse(json);
           if (type === 'ERROR') throw errorOf(data, 200);
-          since = id ?? since;
+          // An empty id means that the watch cannot resume from here.
+          if (id !== undefined) since = id || undefined;
           if (type === 'BOOKMARK') {
             for (const [key, object] of known)
               if (!listed.has(key) && known.delete(key)) yield { type: 'DELETED', object };

@@ -5,6 +5,7 @@ import { BelayError } from '../../../base/error.ts';
 import { blocker, type Finding, hasBlocker, passed, resultOf, warning } from '../../../base/findings.ts';
 import { formatBytes, formatCount, GIB } from '../../../base/units.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
+import { storeFailureText } from '../../../model/display/storeFailure.ts';
 import { isLoopback, resolveVersion } from '../../../model/index.ts';
 import { listAll } from '../../core/connection/client.ts';
 import { defaultDataDirectory } from '../../core/connection/profile.ts';
@@ -129,6 +130,11 @@ async function server(context: Context): Promise<readonly Finding[]> {
     const findings: Finding[] = [
       passed('control plane', `${reachable}, ${formatCount(hosts.items.length, 'host')}`),
     ];
+    const storeFailure = await context.client.storeFailure();
+    if (storeFailure !== null) {
+      const { message, fix } = storeFailureText(storeFailure);
+      findings.push(blocker('store', `${message}, so no status is current`, fix));
+    }
     if (hosts.items.length === 0) {
       const fix = 'add a host with belay host token NAME, or use this machine with belay up';
       findings.push(warning('agent', 'no host has joined, so no member can be scheduled', fix));

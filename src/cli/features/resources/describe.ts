@@ -52,11 +52,7 @@ export async function describe(context: Context, words: readonly string[]): Prom
     kind.kind === 'Secret'
       ? []
       : (await context.client.call(`GET ${path}/events`, { params, query: { limit: EVENTS } })).items;
-  const storeFailure = kind.kind === 'MongoDB' ? await context.client.storeFailure() : null;
-  if (structured(context)) {
-    if (storeFailure !== null) context.terminal.err(`warning: ${outdatedText(storeFailure)}`);
-    return printData(context, { object, events });
-  }
+  if (structured(context)) return printData(context, { object, events });
   context.terminal.outRaw(
     await describeText(kind.kind, object, events, context.now(), {
       memberLocks: await memberLocksOf(context, kind.kind, object),
@@ -67,15 +63,8 @@ export async function describe(context: Context, words: readonly string[]): Prom
         ? await (await import('./backupExpiry.ts')).expiryFields(context, object)
         : [],
       paint: await painter(context.terminal),
-      storeFailure,
     }),
   );
-}
-
-function outdatedText(storeFailure: string): string {
-  return storeFailure === 'StoreFull'
-    ? "the control plane's disk is full, so this status is outdated; members on that disk may have stopped. Free space there, or enlarge it"
-    : `the control plane's store fails with ${storeFailure}, so this status is outdated; read the control plane's log`;
 }
 
 /** The maintenance lock of each member that has one. */
@@ -106,8 +95,6 @@ interface DescribeOptions {
   readonly latency?: readonly Field[];
   readonly expiry?: readonly Field[];
   readonly paint?: (label: string) => string;
-  /** The error that keeps the control plane from writing a current status. */
-  readonly storeFailure?: string | null;
 }
 
 /** Control characters in the object are escaped. */
@@ -119,13 +106,13 @@ export async function describeText(
   options: DescribeOptions = {},
 ): Promise<string> {
   const { memberLocks = new Map(), hostLock = null, incidents = [], paint = (label) => label } = options;
-  const { storeFailure = null, expiry = [], latency = [] } = options;
+  const { expiry = [], latency = [] } = options;
   const status = statusOf(object);
   const summary = kind === 'MongoDB' ? summarize(object) : null;
   const advice = adviceLines(kind, object, status, events, hostLock !== null);
   const urgent = summary !== null && needsAttention(summary.label);
   const rest = [
-    ...fieldLines(storeFailure ? [['Last phase', status.phase]] : phaseFields(kind, object, summary, now)),
+    ...fieldLines(phaseFields(kind, object, summary, now)),
     ...(urgent ? advice : []),
     ...fieldLines([
       ...latency,
@@ -149,7 +136,7 @@ export async function describeText(
   ];
   return [
     ...fieldLines(headFields(kind, object, status, now)),
-    ...(summary === null ? [] : [statusLine(object, summary, paint, storeFailure)]),
+    ...(summary === null ? [] : [statusLine(object, summary, paint)]),
     ...rest.map(inBlock),
   ].join('\n');
 }
@@ -188,14 +175,7 @@ function headFields(kind: string, object: ApiObject, status: AnyStatus, now: num
   ];
 }
 
-function statusLine(
-  { status }: ApiObject,
-  summary: Summary,
-  paint: (label: string) => string,
-  storeFailure: string | null,
-): string {
-  if (storeFailure !== null)
-    return `${fieldLine('Status', '')}${paint('Unknown')}: ${inLine(outdatedText(storeFailure))}`;
+function statusLine({ status }: ApiObject, summary: Summary, paint: (label: string) => string): string {
   const { health }: Partial<MongoDBStatus> = status ?? {};
   const service =
     health === undefined || health.state === 'Inactive' || summary.label === 'Ready'

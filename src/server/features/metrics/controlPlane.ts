@@ -7,7 +7,7 @@ import type { Engine } from '../../../engine/engine.ts';
 import type { Store } from '../../../engine/store.ts';
 import { PHASES } from '../../../model/index.ts';
 import type { MetricStore } from '../../../store/sql-metrics.ts';
-import { openStreams } from '../resources/stream.ts';
+import { openStreams } from '../resources/eventStream.ts';
 
 export interface Metrics {
   readonly text: () => Promise<string>;
@@ -22,7 +22,9 @@ const BUCKETS = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60];
 type Read = () => number | Iterable<readonly [string, number]>;
 
 export function makeMetrics(parts: {
-  readonly engine: Pick<Engine, 'metrics' | 'informer' | 'leases'>;
+  readonly engine: Pick<Engine, 'metrics' | 'leases'> & {
+    readonly informer: Pick<Engine['informer'], 'all'>;
+  };
   readonly clock: { readonly skew: Millis };
   readonly agents: Agents;
   readonly store: Store & MetricStore;

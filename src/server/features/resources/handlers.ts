@@ -76,7 +76,7 @@ export async function list(deps: ApiDeps, call: KindCall<'list'>, info: KindInfo
       ...selection,
       name,
       since: sinceOf(call),
-      present: (object) => view(deps, deps.archiveEnds.current(object)),
+      present: (object) => view(deps, deps.archiveEnds.current(deps.outdated.mark(object))),
       ...(kind === 'Host' ? { liveUpdates: (look) => hostUpdates(deps, look) } : {}),
     });
     return call.reply;
@@ -128,6 +128,8 @@ function nameSelector(text: string | undefined): string | undefined {
 /** One object with its version as ETag. */
 export async function read(deps: ApiDeps, call: Call, info: KindInfo): Promise<ApiObject | undefined> {
   const object = await getObject(deps, keyOfCall(call, info));
+  // A client would keep an outdated status for as long as its version lasts.
+  if (deps.outdated.has(object)) return view(deps, object);
   const tag = object.metadata.resourceVersion;
   call.reply.header('etag', `"${tag}"`);
   // A live status is not covered by the resourceVersion.

@@ -1,8 +1,10 @@
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { connect } from 'node:net';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { type ApiRig, host, makeApi, ORDERS, orders } from '../../../../test/support/server/rig.ts';
 import { openMemoryStore } from '../../../../test/support/store/memory.ts';
 import { BelayError } from '../../../base/error.ts';
-import { openStreams } from './stream.ts';
+import { KIB } from '../../../base/units.ts';
+import { MAX_UNSENT, openStreams, STALL_LIMIT, unsentBytes } from './eventStream.ts';
 
 let rig: ApiRig;
 let url: string;
@@ -218,6 +220,55 @@ test('a client that goes leaves nothing open; closing the server ends the stream
     ),
   ).resolves.toMatch(/ADDED|ended/);
 });
+
+test('a watch cannot be resumed within the existing objects, of which it would miss the rest', async () => {
+  const names = Array.from({ length: 40 }, (_, index) => `host-${index + 10}`);
+  for (const name of names) await put(name);
+  const stream = await watch('/api/v1/hosts?watch=true');
+  for (const name of names)
+    expect(await stream.next()).toMatchObject({ id: '', data: { metadata: { name } } });
+  expect(await stream.next()).toMatchObject({ type: 'BOOKMARK', id: expect.stringMatching(/^\d+$/) });
+});
+
+test.each(['', '&resourceVersion=0'])(
+  'clients that do not read hold a bounded amount of data until their deadline, and one that reads misses nothing %s',
+  async (query) => {
+    const [objects, stalled] = [200, 30];
+    const annotations = { note: 'x'.repeat(100 * KIB) };
+    for (let index = 0; index < objects; index++) await put(`host-${index}`, {}, { annotations });
+    await expect.poll(openStreams).toBe(0);
+    const list = vi.spyOn(rig.store, 'list');
+    const path = `/api/v1/hosts?watch=true${query}`;
+    for (let index = 0; index < stalled; index++) {
+      const socket = connect(Number(new URL(url).port), '127.0.0.1').on('error', () => {});
+      socket
+        .pause()
+        .write(
+          `GET ${path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${rig.token.viewer}\r\n\r\n`,
+        );
+      onTestFinished(() => void socket.destroy());
+    }
+    const reader = await watch(path);
+    const received = new Set<string>();
+    let mostUnsent = 0;
+    while (received.size < objects) {
+      received.add(named(await reader.next()));
+      mostUnsent = Math.max(mostUnsent, unsentBytes());
+    }
+    expect(mostUnsent).toBeGreaterThan(stalled * 64 * KIB);
+    expect(mostUnsent).toBeLessThanOrEqual(MAX_UNSENT);
+    expect(list.mock.calls.filter(([{ kind, limit = Infinity }]) => kind === 'Host' && limit > 16)).toEqual(
+      [],
+    );
+    reader.stop();
+    await expect
+      .poll(async () => {
+        await rig.clock.advance(STALL_LIMIT);
+        return [openStreams(), unsentBytes()];
+      })
+      .toEqual([0, 0]);
+  },
+);
 
 test('watching needs a token, and a viewer may', async () => {
   expect((await fetch(`${url}/api/v1/hosts?watch=true`)).status).toBe(401);

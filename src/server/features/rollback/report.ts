@@ -4,6 +4,7 @@ import { listAll } from '../../../engine/listAll.ts';
 import { withTransitionTimes } from '../../../engine/status.ts';
 import type { Store } from '../../../engine/store.ts';
 import type { Health } from '../../../model/kinds/health.ts';
+import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { problemInfo } from '../../../model/kinds/problemTable.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import { SUPERSEDED } from '../../../protocol/fork.ts';
@@ -47,39 +48,50 @@ const UNKNOWN: Health = {
 /** The parts of the status that the report replaces. */
 const REPLACED: readonly unknown[] = ['Health', 'Blocked'];
 
+/** The status of a database that is not reconciled: its health is unknown, and the cause blocks it. */
+export function haltedStatus(
+  before: MongoDBStatus,
+  { reason, message, description }: ReturnType<typeof describe>,
+  generation: number,
+  now: Millis,
+): Readonly<Record<string, unknown>> {
+  const cause = { reason, message };
+  const conditions = [
+    { type: 'Ready', status: 'Unknown', observedGeneration: generation, ...cause },
+    { type: 'Blocked', status: 'True', observedGeneration: generation, ...cause },
+    ...before.conditions.filter(({ type }) => type !== 'Ready' && type !== 'Blocked'),
+  ];
+  const remedy = { action: 'Manual', description, losesData: false };
+  const earlier = (before.problems ?? []).filter(({ code }) => !REPLACED.includes(problemInfo(code)?.source));
+  const since = before.problems?.find(({ code }) => code === reason)?.since ?? formatMoment(now);
+  const block = { code: reason, since, message, remedies: [remedy], details: { members: [] } };
+  const status = {
+    ...before,
+    phase: 'Reconciling',
+    now: undefined,
+    message,
+    conditions,
+    health: UNKNOWN,
+    blocks: [{ ...cause, members: [] }],
+    problems: [block, ...earlier],
+    remedies: [{ reason, ...remedy }],
+  };
+  return withTransitionTimes(status, before, now);
+}
+
 /** Blocks the status of every database, which would otherwise still show the health that it had in the copy. */
 export async function reportRollback(store: Store, halt: Halt, now: Millis): Promise<void> {
   for (const object of await listAll(store, 'MongoDB')) {
     const before = knownStatus(object.status);
     if (before === null) continue;
-    const { reason, message, description } = describe(halt, object.spec.kubernetes ? ADOPT_IN_POD : ADOPT);
+    const cause = describe(halt, object.spec.kubernetes ? ADOPT_IN_POD : ADOPT);
+    const { reason, message } = cause;
     const { namespace, name, uid, generation } = object.metadata;
-    const cause = { reason, message };
-    const conditions = [
-      { type: 'Ready', status: 'Unknown', observedGeneration: generation, ...cause },
-      { type: 'Blocked', status: 'True', observedGeneration: generation, ...cause },
-      ...before.conditions.filter(({ type }) => type !== 'Ready' && type !== 'Blocked'),
-    ];
-    const remedy = { action: 'Manual', description, losesData: false };
-    const earlier = (before.problems ?? []).filter(
-      ({ code }) => !REPLACED.includes(problemInfo(code)?.source),
-    );
-    const since = before.problems?.find(({ code }) => code === reason)?.since ?? formatMoment(now);
-    const block = { code: reason, since, message, remedies: [remedy], details: { members: [] } };
-    const status = {
-      ...before,
-      phase: 'Reconciling',
-      now: undefined,
-      message,
-      conditions,
-      health: UNKNOWN,
-      blocks: [{ ...cause, members: [] }],
-      problems: [block, ...earlier],
-      remedies: [{ reason, ...remedy }],
-    };
     await store.commit({
-      status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, before, now) }],
-      events: [{ namespace, regarding: { kind: 'MongoDB', name, uid }, type: 'Warning', ...cause, at: now }],
+      status: [{ key: keyOf(object), uid, value: haltedStatus(before, cause, generation, now) }],
+      events: [
+        { namespace, regarding: { kind: 'MongoDB', name, uid }, type: 'Warning', reason, message, at: now },
+      ],
     });
   }
 }

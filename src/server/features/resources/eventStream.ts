@@ -1,0 +1,146 @@
+/**
+ * The connections of watches. Together they hold a bounded amount of unsent data, however many clients have stopped reading and
+ * however large the objects are. A client that is disconnected resumes its watch.
+ */
+import { setImmediate as nextIteration } from 'node:timers/promises';
+import type { FastifyReply } from 'fastify';
+import { BelayError } from '../../../base/error.ts';
+import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { problemDocument } from '../../http/problem.ts';
+
+/** Streams at a time; each holds a connection and a cursor. */
+export const MAX_STREAMS = 1000;
+/** The unsent data of all streams. Beyond it, those that have been waiting longest are disconnected. */
+export const MAX_UNSENT: Bytes = 16 * MIB;
+/** A client that takes none of its unsent data for this long is disconnected. */
+export const STALL_LIMIT: Millis = MINUTE;
+/** Keeps proxies from closing an idle stream. */
+const KEEP_ALIVE: Millis = 20 * SECOND;
+
+export interface Message {
+  readonly type: 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK';
+  /** Where the client resumes. An empty id makes it begin again. */
+  readonly id: string;
+  readonly data: unknown;
+}
+
+let open = 0;
+let unsent: Bytes = 0;
+/** The streams that have unsent data, in the order in which they last sent some. */
+const waiting = new Set<EventStream>();
+let lastTurn: Promise<void> = Promise.resolve();
+
+export const openStreams = (): number => open;
+export const unsentBytes = (): Bytes => unsent;
+
+export class EventStream {
+  /** The bytes that the kernel has not taken yet. */
+  unsent: Bytes = 0;
+  readonly #deps: Pick<ApiDeps, 'clock' | 'log'>;
+  readonly #reply: FastifyReply;
+  readonly #ended = new AbortController();
+  #sent = Promise.withResolvers<void>();
+  #cancelDeadline = (): void => {};
+  #failure: unknown;
+
+  constructor(deps: Pick<ApiDeps, 'clock' | 'log'>, reply: FastifyReply) {
+    this.#deps = deps;
+    this.#reply = reply;
+  }
+
+  /** Aborts when the watch must end. */
+  get signal(): AbortSignal {
+    return this.#ended.signal;
+  }
+
+  /** Sends the headers, runs the watch, and reports a failure as the last event. Throws only if too many are open. */
+  async run(watch: () => Promise<void>): Promise<void> {
+    if (open >= MAX_STREAMS)
+      throw new BelayError('TooManyWatches', `the limit of ${MAX_STREAMS} open watches is reached`, {
+        fix: 'close some, or use another control plane',
+      });
+    open += 1;
+    const { raw, request } = this.#reply.hijack();
+    // The request closes once it is read, and the response only with the connection.
+    raw.once('close', () => this.#disconnect());
+    if (raw.destroyed) this.#disconnect();
+    raw.writeHead(200, {
+      'content-type': 'text/event-stream',
+      'cache-control': 'no-store',
+      'x-accel-buffering': 'no',
+      connection: 'keep-alive',
+    });
+    this.#write(': watching\n\n');
+    const keepAlive = setInterval(() => this.#write(': \n\n'), KEEP_ALIVE);
+    await watch().catch((failure: unknown) => this.fail(failure));
+    clearInterval(keepAlive);
+    if (this.#failure !== undefined) {
+      const problem = problemDocument(this.#failure, this.#deps.log, request.id);
+      this.#write(`event: ERROR\ndata: ${JSON.stringify(problem)}\n\n`);
+    }
+    this.#ended.abort();
+    raw.end();
+    if (this.unsent > 0) await this.#sent.promise;
+    open -= 1;
+  }
+
+  fail(failure: unknown): void {
+    if (!this.signal.aborted) this.#failure = failure;
+    this.#ended.abort();
+  }
+
+  send({ type, id, data }: Message): void {
+    if (!this.signal.aborted) this.#write(`event: ${type}\nid: ${id}\ndata: ${JSON.stringify(data)}\n\n`);
+  }
+
+  /**
+   * Runs `work` once the client has taken everything. One stream has its turn in each iteration of the event loop, so that
+   * other requests get theirs. Undefined if the watch has ended.
+   */
+  async inTurn<T>(work: () => Promise<T>): Promise<T | undefined> {
+    if (this.unsent > 0) await this.#sent.promise;
+    const turn = lastTurn.then(() => nextIteration());
+    lastTurn = turn;
+    await turn;
+    return this.signal.aborted ? undefined : work();
+  }
+
+  #write(text: string): void {
+    const { raw } = this.#reply;
+    if (raw.destroyed) return;
+    const data = Buffer.from(text);
+    this.#count(data.length);
+    if (!waiting.has(this)) {
+      this.#sent = Promise.withResolvers();
+      this.#beginWaiting();
+    }
+    raw.write(data, () => this.#taken(data.length));
+    for (const longest of waiting) if (unsent > MAX_UNSENT && longest !== this) longest.#disconnect();
+  }
+
+  #count(bytes: Bytes): void {
+    this.unsent += bytes;
+    unsent += bytes;
+  }
+
+  #beginWaiting(): void {
+    const { clock } = this.#deps;
+    waiting.add(this);
+    this.#cancelDeadline = clock.at(clock.now() + STALL_LIMIT, () => this.#disconnect());
+  }
+
+  #taken(bytes: Bytes): void {
+    if (!waiting.delete(this)) return;
+    this.#cancelDeadline();
+    this.#count(-bytes);
+    if (this.unsent > 0) this.#beginWaiting();
+    else this.#sent.resolve();
+  }
+
+  #disconnect(): void {
+    this.#taken(this.unsent);
+    this.#ended.abort();
+    if (!this.#reply.raw.writableFinished) this.#reply.raw.destroy();
+  }
+}
