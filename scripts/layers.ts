@@ -52,7 +52,7 @@ export const MODULES: readonly Module[] = [
     name: 'security',
     purpose: 'certificate authorities, encrypted secrets, tokens',
     imports: WITHOUT_PLANNERS,
-    interfaces: ['system/logRotation.ts'],
+    interfaces: ['system/durable.ts', 'system/logRotation.ts'],
   },
   { name: 'channel', purpose: 'both ends of the agent channel', imports: [...WITHOUT_PLANNERS, 'net'] },
   {

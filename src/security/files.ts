@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { type FileHandle, mkdir, open, rename, rm } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { BelayError } from '../base/error.ts';
+import { renameDurably } from '../system/durable.ts';
 
 /**
  * Writes a file so that after a crash at any moment either the old or the new content is there as a whole:
@@ -15,8 +16,7 @@ export async function atomicWriteFile(path: string, data: string | Uint8Array, m
   try {
     await mkdir(folder, { recursive: true, mode: 0o700 });
     await writeSynced(temporary, data, mode);
-    await rename(temporary, path);
-    await syncFolder(folder);
+    await renameDurably(temporary, path);
   } catch (failure) {
     await rm(temporary, { force: true }).catch(() => undefined);
     throw translate(failure, path);
@@ -32,12 +32,6 @@ async function writeSynced(path: string, data: string | Uint8Array, mode: number
 }
 
 const openNew = (path: string, mode: number): Promise<FileHandle> => open(path, 'wx', mode & 0o600);
-
-/** Makes a rename in this folder durable. */
-export async function syncFolder(folder: string): Promise<void> {
-  await using handle = await open(folder, 'r');
-  await handle.sync();
-}
 
 function translate(failure: unknown, path: string): BelayError {
   const code = (failure as { code?: unknown }).code;

@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { link, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { BelayError, permanent } from '../base/error.ts';
-import { atomicWriteFile, syncFolder } from './files.ts';
+import { directoriesAbove, LOCAL_DISK } from '../system/durable.ts';
+import { atomicWriteFile } from './files.ts';
 import { generateMasterKeyText, type MasterKey, parseMasterKey } from './seal.ts';
 import { readSecretFile } from './secretFile.ts';
 
@@ -73,7 +74,7 @@ export async function createKeyFile(file: string): Promise<void> {
   try {
     // A link, unlike a rename, never replaces what another process made meanwhile.
     await link(fresh, file);
-    await syncFolder(dirname(file));
+    await LOCAL_DISK.flushDirectories(directoriesAbove(file));
   } catch (failure) {
     if ((failure as { code?: string }).code !== 'EEXIST') throw failure;
   } finally {

@@ -1,7 +1,7 @@
 /** Backup and restore of the control plane's own state. A backup is a SQLite store; its secrets stay encrypted. */
 
 import { existsSync } from 'node:fs';
-import { chmod, copyFile, link, mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { chmod, copyFile, link, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { sql } from 'kysely';
 import { BelayError, permanent, usage } from '../base/error.ts';
@@ -16,13 +16,13 @@ import { isRestoreOpen } from '../mongodb/effects/protection/restore/objects.ts'
 import { awaitsCloneRestore } from '../mongodb/plan/core/activity/restore.ts';
 import type { State } from '../mongodb/plan/core/types.ts';
 import { markRestored } from '../mongodb/plan/repair/restoredState.ts';
-import { syncFolder } from '../security/files.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { advanceCounters, copyStore, startTimeline } from '../store/copy.ts';
 import type { Dialect } from '../store/dialect.ts';
 import { storeDamaged } from '../store/errors.ts';
 import { dialectOf, openStore } from '../store/open.ts';
+import { directoriesAbove, LOCAL_DISK, renameDurably } from '../system/durable.ts';
 import { storeUrlOf } from './auth/masterKey.ts';
 import { systemClock } from './core/clock.ts';
 import { refuseIfInUse } from './core/instance.ts';
@@ -85,7 +85,7 @@ export async function backUpState(
       await store.initSetting(CREATED_AT, new Date().toISOString());
     });
     await link(temporary, file);
-    await syncFolder(dirname(file));
+    await LOCAL_DISK.flushDirectories(directoriesAbove(file));
   });
 }
 
@@ -161,8 +161,7 @@ async function setStoreAside(dataDir: string): Promise<string | null> {
   );
   if (files.length === 0) return null;
   const directory = await mkdtemp(join(dataDir, 'replaced-'));
-  for (const name of files) await rename(join(dataDir, name), join(directory, name));
-  await syncFolder(dataDir);
+  for (const name of files) await renameDurably(join(dataDir, name), join(directory, name));
   return directory;
 }
 

@@ -19,6 +19,7 @@ import { rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { attempt, succeeds } from '../base/attempt.ts';
 import { BelayError } from '../base/error.ts';
+import { BLOCKING_DISK, directoriesAbove, renameDurablySync } from './durable.ts';
 import { isOnHangingDisk, refuseHangingDisk } from './hangingDisks.ts';
 import { withReserve } from './reserve.ts';
 
@@ -88,8 +89,7 @@ function writeAndRename(path: string, data: string, mode: number, synced: Synced
     } finally {
       closeSync(file);
     }
-    renameSync(aside, path);
-    if (synced === 'file and name') syncFolder(dirname(path));
+    (synced === 'file and name' ? renameDurablySync : renameSync)(aside, path);
   } catch (failure) {
     removeQuietly(aside);
     throw fileError(path, failure);
@@ -132,8 +132,8 @@ export function makeFolder(path: string, mode = 0o700, synced: 'name' | 'nothing
   if (existsSync(path)) return;
   refuseHangingDisk(path);
   try {
-    mkdirSync(path, { recursive: true, mode });
-    if (synced === 'name') syncFolder(dirname(path));
+    const first = mkdirSync(path, { recursive: true, mode }) ?? path;
+    if (synced === 'name') BLOCKING_DISK.flushDirectories(directoriesAbove(path, dirname(first)));
   } catch (failure) {
     throw fileError(path, failure);
   }
@@ -158,14 +158,7 @@ export function readTail(path: string, bytes: number): string {
   }
 }
 
-export function syncFolder(path: string): void {
-  const folder = openSync(path, 'r');
-  try {
-    fsyncSync(folder);
-  } finally {
-    closeSync(folder);
-  }
-}
+export const syncFolder = (path: string): void => BLOCKING_DISK.flushDirectories([path]);
 
 export function removeQuietly(path: string): void {
   try {

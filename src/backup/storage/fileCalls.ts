@@ -1,19 +1,10 @@
 /** The file system calls of a storage. Their arguments and results can be sent between processes. */
+
 import { createReadStream } from 'node:fs';
-import {
-  type FileHandle,
-  mkdir,
-  open,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  rmdir,
-  stat,
-  statfs,
-} from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readdir, readFile, rm, rmdir, stat, statfs } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { discardedBuffers } from '../../internals/v8.ts';
+import { renameDurably } from '../../system/durable.ts';
 
 export interface FileInfo {
   readonly size: number;
@@ -84,7 +75,7 @@ export const FILE_CALLS = {
   },
   makeDirectory: async (path: string): Promise<void> =>
     void (await mkdir(path, { recursive: true, mode: 0o700 })),
-  rename: (from: string, to: string): Promise<void> => rename(from, to),
+  rename: (from: string, to: string): Promise<void> => renameDurably(from, to),
   remove: (path: string): Promise<void> => rm(path, { force: true }),
   /** Fails unless the directory is empty. */
   removeDirectory: (path: string): Promise<void> => rmdir(path),

@@ -1,8 +1,10 @@
 /** The files of a backup storage, and the implementation for a directory. */
+
 import { randomUUID } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { attempt } from '../../base/attempt.ts';
+import { inLanes } from '../../base/lanes.ts';
 import { MIB, MINUTE } from '../../base/units.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { type DirectoryEntry, FILE_CALLS, type FileCalls, nullIfMissing } from './fileCalls.ts';
@@ -45,7 +47,7 @@ export interface StorageFiles {
   /** Null if the file does not exist. The caller destroys the stream. */
   stream(key: string): Promise<Readable | null>;
   size(key: string): Promise<number>;
-  /** The file appears whole or not at all. A stream of over 100 GiB needs its largest possible size. */
+  /** The file appears whole or not at all, and then survives a power cut. A stream of over 100 GiB needs its largest possible size. */
   write(key: string, data: string | Buffer | AsyncIterable<Buffer>, maxBytes?: number): Promise<void>;
   /** Replaces `to` atomically. Object stores cannot. */
   rename?(from: string, to: string): Promise<void>;
@@ -101,7 +103,7 @@ async function fileStream(calls: FileCalls, path: string, signal: AbortSignal): 
   return pulling(next, () => calls.close(file).catch(() => {}), { signal, highWaterMark: MIB });
 }
 
-async function writeDurably(
+async function writeAndFlush(
   calls: FileCalls,
   path: string,
   chunks: Iterable<string | Buffer> | AsyncIterable<Buffer>,
@@ -176,7 +178,7 @@ export function directoryFiles(root: string, signal: AbortSignal, calls = FILE_C
       signal.throwIfAborted();
       await calls.makeDirectory(dirname(path));
       try {
-        await writeDurably(calls, temporary, chunks, signal);
+        await writeAndFlush(calls, temporary, chunks, signal);
         await calls.rename(temporary, path);
       } catch (error) {
         await calls.remove(temporary).catch(() => {});
@@ -215,10 +217,12 @@ export const withReadProgress = (files: StorageFiles, advance: () => void): Stor
 
 export const PARALLEL = 16;
 
+/** Maps the keys, PARALLEL at a time. It fails only when the running calls have ended. */
 export async function inBatches<K, T>(keys: readonly K[], action: (key: K) => Promise<T>): Promise<T[]> {
   const results: T[] = [];
-  for (let at = 0; at < keys.length; at += PARALLEL)
-    results.push(...(await Promise.all(keys.slice(at, at + PARALLEL).map((item) => action(item)))));
+  await inLanes(keys.entries(), PARALLEL, async ([index, key]) => {
+    results[index] = await action(key);
+  });
   return results;
 }
 

@@ -9,6 +9,7 @@ import { atomicWriteFile } from '../../security/files.ts';
 import { createKeyFile, readKeyFile } from '../../security/master-key.ts';
 import { rotateMasterKey } from '../../security/secrets.ts';
 import { openStore } from '../../store/open.ts';
+import { renameDurably } from '../../system/durable.ts';
 import { type ClaimedFolder, claimFolder } from '../core/instance.ts';
 
 export const masterKeyFile = (dataDir: string): string => path.join(dataDir, 'master.key');
@@ -60,7 +61,7 @@ export async function rotateMasterKeyOf(options: {
     setAside(oldKeyFile);
     // A copy, so that an interruption leaves the key file that the next attempt needs.
     await atomicWriteFile(oldKeyFile, readFileSync(keyFile), 0o600);
-    renameSync(next, keyFile);
+    await renameDurably(next, keyFile);
     return { rows, keyFile, oldKeyFile };
   } finally {
     folder?.release();

@@ -4,12 +4,14 @@
  * A switch moves `data` to `kept`, writes the new number into the owner marker, and moves that directory to `data`.
  * The marker is the commit point: after a crash, `finishSwitch` moves the directory that it names into place.
  */
-import { existsSync, readdirSync, renameSync, rmdirSync } from 'node:fs';
+
+import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Millis } from '../../../base/units.ts';
 import type { DataFacts, DataGoal } from '../../../protocol/dataDirectory.ts';
-import { makeFolder, syncFolder, writeJson } from '../../../system/files.ts';
+import { renameDurablySync } from '../../../system/durable.ts';
+import { makeFolder, writeJson } from '../../../system/files.ts';
 import type { Layout } from '../layout.ts';
 import type { ServiceRecord, VolumeRecord } from './inventory.ts';
 
@@ -43,7 +45,7 @@ export async function switchDirectory(paths: Paths, volume: VolumeRecord, goal: 
     // Deleting comes first, because a full disk has no room for the marker.
     if (goal.discard && current === goal.replaces) await rm(paths.data, { recursive: true, force: true });
     makeFolder(keptPath(paths));
-    if (existsSync(paths.data)) move(paths, paths.data, keptPath(paths, current));
+    if (existsSync(paths.data)) renameDurablySync(paths.data, keptPath(paths, current));
     makeFolder(keptPath(paths, directory));
   }
   const { newestRun: _, ...rest } = volume;
@@ -60,19 +62,13 @@ export function finishSwitch(paths: Paths, directory: number): void {
   if (!existsSync(keptPath(paths, directory))) return;
   // Fails unless the directory is empty.
   if (existsSync(paths.data)) rmdirSync(paths.data);
-  move(paths, keptPath(paths, directory), paths.data);
+  renameDurablySync(keptPath(paths, directory), paths.data);
 }
 
 /** Adds a directory that was prepared elsewhere on the volume. */
 export function setAsideDirectory(paths: Paths, prepared: string, directory: number): void {
   makeFolder(keptPath(paths));
-  move(paths, prepared, keptPath(paths, directory));
-}
-
-function move(paths: Paths, from: string, to: string): void {
-  renameSync(from, to);
-  syncFolder(keptPath(paths));
-  syncFolder(paths.folder);
+  renameDurablySync(prepared, keptPath(paths, directory));
 }
 
 /** A directory stays listed until all of it is gone, so an interrupted deletion is requested again. */

@@ -1,12 +1,13 @@
 /** The services and volumes of this host, as they lie on disk. */
 
-import { existsSync, readdirSync, renameSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { permanent } from '../../../base/error.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../protocol/facts.ts';
+import { renameDurablySync } from '../../../system/durable.ts';
 import { makeFolder, readJson, syncFolder, writeJson } from '../../../system/files.ts';
 import { type Layout, OWNER_FILE } from '../layout.ts';
 
@@ -213,12 +214,11 @@ export class Inventory {
     if (!existsSync(folder)) return;
     const target = join(this.#layout.trash, `${id}-${process.hrtime.bigint()}`);
     try {
-      renameSync(folder, target);
+      renameDurablySync(folder, target);
     } catch (error) {
       if (!onOwnDisk(error)) throw error;
       return removeInPlace(folder);
     }
-    syncFolder(join(folder, '..'));
     await rm(target, { recursive: true, force: true });
   }
 }

@@ -3,9 +3,9 @@
  * the member's data directory and volume. A volume on a file system of its own has its own `preserved` directory.
  */
 
-import { existsSync, readdirSync, renameSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { attempt } from '../../../base/attempt.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatMoment, type Millis } from '../../../base/units.ts';
@@ -17,7 +17,8 @@ import {
   type PreservedFiles,
   preservedFiles,
 } from '../../../protocol/integrity.ts';
-import { isEmpty, makeFolder, readJson, syncFolder, writeJson } from '../../../system/files.ts';
+import { renameDurablySync } from '../../../system/durable.ts';
+import { isEmpty, makeFolder, readJson, writeJson } from '../../../system/files.ts';
 import type { Layout } from '../layout.ts';
 
 type VolumePaths = ReturnType<Layout['volume']>;
@@ -46,9 +47,7 @@ export function preserveIn(parent: string, source: string, note: Omit<PreservedF
   makeFolder(parent);
   let target = join(parent, name);
   for (let suffix = 2; existsSync(target); suffix++) target = join(parent, `${name}-${suffix}`);
-  renameSync(source, target);
-  syncFolder(parent);
-  syncFolder(dirname(source));
+  renameDurablySync(source, target);
 }
 
 /** No process may be using the volume. */

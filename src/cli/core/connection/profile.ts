@@ -39,7 +39,7 @@ export function readProfile(env: Env = process.env): Profile | null {
 export function writeProfile(profile: Profile, env: Env = process.env): void {
   mkdirSync(directory(env), { recursive: true, mode: 0o700 });
   const temporary = `${file(env)}.${process.pid}`;
-  writeFileSync(temporary, `${JSON.stringify(profile, null, 2)}\n`, { mode: 0o600 });
+  writeFileSync(temporary, `${JSON.stringify(profile, null, 2)}\n`, { mode: 0o600, flush: true });
   chmodSync(temporary, 0o600);
   renameSync(temporary, file(env));
 }
