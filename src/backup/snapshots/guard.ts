@@ -51,6 +51,9 @@ export const uploadLanes = ({ storage }: Restic): number =>
 
 export class SnapshotUnlisted extends Error {}
 
+/** The index may list a pack that restic does not find. */
+export class UnsafeToPrune extends Error {}
+
 async function bodyOf(request: IncomingMessage): Promise<Buffer> {
   const body = Buffer.allocUnsafe(Number(request.headers['content-length']));
   let filled = 0;
@@ -73,6 +76,8 @@ class Guard {
   readonly #rules: Rules;
   /** The listed files, except locks, which come and go. */
   readonly #listed = new Set<string>();
+  /** For a prune: by type, a digest of the last listing since restic changed a file. */
+  readonly #listings = new Map<string, string>();
 
   constructor(files: StorageFiles, rules: Rules) {
     this.#files = files;
@@ -80,6 +85,8 @@ class Guard {
   }
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    // `restic init` asks for the directories, which each write creates as needed.
+    if (request.url === '/?create=true') return void response.end();
     const [path, type = 'config', id = ''] = PATH.exec(request.url ?? '') ?? [];
     const unlocks = request.method === 'DELETE' && type === 'locks';
     if (path === undefined || (this.failure && !unlocks)) return void response.writeHead(REFUSED).end();
@@ -105,10 +112,12 @@ class Guard {
     sent: Buffer | null,
   ): Promise<Buffer | string | null> {
     const key = repositoryKey(type, id);
-    if (type === 'config') return this.#files.read(key);
-    if (id === '') return JSON.stringify(await this.#list(type));
+    if (type === 'config' && sent === null) return this.#files.read(key);
+    if (id === '' && sent === null) return JSON.stringify(await this.#list(type));
+    if (sent === null && request.method !== 'DELETE') return this.#read(key, rangeOf(request));
+    // restic changes nothing before it has listed what it plans with.
+    if (type !== 'locks') this.#listings.clear();
     if (sent !== null) await this.#write(type, key, sent);
-    else if (request.method !== 'DELETE') return this.#read(key, rangeOf(request));
     else if (type !== 'data' || this.#rules.needed) await this.#files.remove(key);
     return '';
   }
@@ -123,7 +132,18 @@ class Guard {
     }
     const unlisted = type === 'snapshots' && this.#rules.needed?.find((id) => !sizes.has(id));
     if (unlisted) throw new SnapshotUnlisted(`the storage does not list ${repositoryKey(type, unlisted)}`);
+    if (this.#rules.needed && (type === 'data' || type === 'index')) this.#requireSameListing(type, sizes);
     return [...sizes].map(([name, size]) => ({ name, size }));
+  }
+
+  /** The check before a prune proves something only if both commands get the same packs and the same index. */
+  #requireSameListing(type: string, sizes: ReadonlyMap<string, number>): void {
+    const digest = hash('sha256', [...sizes.keys()].sort().join());
+    if ((this.#listings.get(type) ?? digest) !== digest)
+      throw new UnsafeToPrune(
+        `the storage has listed different files in ${REPOSITORY}/${type} within a prune`,
+      );
+    this.#listings.set(type, digest);
   }
 
   /** Reads a file, and returns wrong bytes only if the storage keeps returning the same ones. */
@@ -184,3 +204,10 @@ export async function guarded<T>(
     files.close?.();
   }
 }
+
+/**
+ * Runs restic commands whose files must survive a power cut. A bucket promises that. On its own, restic flushes nothing on an
+ * SFTP server, and not the parents of a new directory.
+ */
+export const writingDurably = <T>(restic: Restic, work: (restic: Restic) => Promise<T>): Promise<T> =>
+  ['filesystem', 'sftp'].includes(restic.storage.type) ? guarded(restic, { hidden: [] }, work) : work(restic);

@@ -20,7 +20,7 @@ import {
   runRestic,
 } from './cli.ts';
 import { damagedSnapshotFiles, removeUnreadableLocks } from './damagedFiles.ts';
-import { guarded, SnapshotUnlisted } from './guard.ts';
+import { guarded, SnapshotUnlisted, UnsafeToPrune, writingDurably } from './guard.ts';
 import { CONFIG, restoreKeyFiles, setAsideDamagedKeys } from './keyFiles.ts';
 import { keepReserve } from './reserve.ts';
 import { examine, listSuspects, markSalvaged, removeMarks, repositoryKey, type Suspect } from './suspects.ts';
@@ -217,7 +217,7 @@ export async function prepareRepository(
     if (known?.written.length) return void (await repairRepository(restic, readData, run));
     if (known || hasRepository || !hasFailed(error, 'noRepository')) throw error;
     await withFiles(restic, signal, removeUnfinishedRepository);
-    await runRestic(restic, ['init'], run);
+    await writingDurably(restic, (served) => runRestic(served, ['init'], run));
   }
 }
 
@@ -280,7 +280,10 @@ export const forget = (restic: Restic, tags: readonly string[], signal: AbortSig
     lockWait: 0,
   });
 
-/** Runs one prune. Once a prune has succeeded without the suspect packs, every block that a snapshot needs is in another pack. */
+/**
+ * Runs one prune. Once a prune has succeeded without the suspect packs, every block that a snapshot needs is in another pack.
+ * A check comes first: if the index lists a block in a missing pack, restic counts that as a copy, and deletes the real one.
+ */
 async function pruneOnce(
   restic: Restic,
   needed: readonly string[],
@@ -288,9 +291,10 @@ async function pruneOnce(
   run: UnlockedRun,
 ): Promise<void> {
   const suspects = await suspectPacks(restic, run);
-  await guarded(restic, { hidden: idsOf(suspects), needed }, (served) =>
-    runUnlocked(served, ['prune', option], run),
-  );
+  await guarded(restic, { hidden: idsOf(suspects), needed }, async (served) => {
+    if ((await check(served, false, run)) !== null) throw new UnsafeToPrune('the repository needs a repair');
+    await runUnlocked(served, ['prune', option], run);
+  });
   await withFiles(restic, run.signal, (files) =>
     inBatches(suspects, ({ key }) => files.remove(key).then(() => removeMarks(files, key))),
   );
@@ -304,6 +308,7 @@ export async function prune(
   restic: Restic,
   needed: readonly string[],
   options: ResticRun,
+  isRepaired = false,
 ): Promise<string | null> {
   const run = { ...options, lockWait: 0 };
   try {
@@ -324,6 +329,7 @@ export async function prune(
       for await (const { key } of files.list(`${REPOSITORY}/snapshots/`))
         if (isDamaged(posix.basename(key))) await files.remove(key);
     });
+    if (error instanceof UnsafeToPrune && !isRepaired) return prune(restic, needed, options, true);
     // A full storage has no room for repacking.
     await pruneOnce(restic, needed, '--max-repack-size=0', run);
     return `only the files without any needed data were deleted, because repacking failed: ${storageFailure(restic.storage, error).message}`;

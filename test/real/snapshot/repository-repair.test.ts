@@ -1,4 +1,5 @@
 /** The repair and deletion of a repository with damaged files or a full disk, on real restic. */
+
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
@@ -156,6 +157,32 @@ test('a prune repacks although the bucket answers 503 for three seconds', async 
   expect(busyUntil).toBeDefined();
   const packs = await withStorage(s3.storage(), run.signal, (files) => listFiles(files, 'restic/data/'));
   expect(packs.reduce((total, { size }) => total + size, 0)).toBeLessThan(4 * MIB);
+});
+
+test('a prune keeps a block whose second copy is in a missing pack', async () => {
+  const largePacks = (): string[] => filesIn('data/*').filter((path) => fs.statSync(path).size > 2 * MIB);
+  const addFile = (name: string, size: number): void => {
+    fs.writeFileSync(join(data, name), randomBytes(size));
+    onTestFinished(() => fs.rmSync(join(data, name)));
+  };
+  addFile('shared.wt', 3 * MIB);
+  const earlierIndex = filesIn('index');
+  const first = await backUp('first', restic, 6 * MIB);
+  const [lostPack = ''] = largePacks();
+  await runRestic(restic, ['forget', first], run);
+  // Without the first snapshot's index, the second stores the file again, in a pack that the prune will rewrite.
+  const [firstIndex = ''] = filesIn('index').filter((path) => !earlierIndex.includes(path));
+  fs.renameSync(firstIndex, `${firstIndex}.aside`);
+  addFile('added.wt', MIB);
+  const second = await backUp('second', restic, 8 * MIB);
+  fs.renameSync(`${firstIndex}.aside`, firstIndex);
+  const needed = await backUp('needed', restic, 1);
+  await runRestic(restic, ['forget', second], run);
+  fs.rmSync(lostPack);
+
+  expect(await prune(restic, [needed], run)).toBeNull();
+  await runRestic(restic, ['check', '--read-data'], run);
+  expect(largePacks().map((path) => Math.round(fs.statSync(path).size / MIB))).toEqual([4]);
 });
 
 test('a damaged key is set aside if there is another, and named if not', async () => {

@@ -8,6 +8,7 @@ import { type MongoClient, Timestamp } from 'mongodb';
 import { clusterBreakOf } from '../../../../backup/oplog/breaks.ts';
 import { endSecond } from '../../../../backup/oplog/clusterTime.ts';
 import { type Restic, runRestic } from '../../../../backup/snapshots/cli.ts';
+import { writingDurably } from '../../../../backup/snapshots/guard.ts';
 import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../../backup/snapshots/metadata.ts';
 import { forget, repeatIfLocked } from '../../../../backup/snapshots/repository.ts';
 import { compressed } from '../../../../backup/storage/documents.ts';
@@ -216,12 +217,14 @@ function saveOplog(
     const end = await settle(context, client, rs, new Timestamp({ t: seconds, i: 0 }));
     const args = ['backup', '--stdin', `--stdin-filename=${PART_OPLOG}`, `--tag=${job.name}`, `--host=${rs}`];
     const limit = job.maxUploadRate ? [`--limit-upload=${Math.ceil(job.maxUploadRate / KIB)}`] : [];
-    const messages = await runRestic(restic, [...args, ...limit], {
-      signal,
-      onSpawn: context.onSpawn,
-      input: compressed(entriesOf(client, part, end, context.advance)),
-      onRetry: (error) => context.progress(withStorageError(activity, error)),
-    });
+    const messages = await writingDurably(restic, (served) =>
+      runRestic(served, [...args, ...limit], {
+        signal,
+        onSpawn: context.onSpawn,
+        input: compressed(entriesOf(client, part, end, context.advance)),
+        onRetry: (error) => context.progress(withStorageError(activity, error)),
+      }),
+    );
     const { snapshot_id: id, data_added_packed: added } = messages.at(-1) ?? {};
     if (typeof id !== 'string') throw new Error('restic did not report a snapshot');
     return { id, addedBytes: Number(added) };

@@ -11,7 +11,7 @@ import { retry } from '../../../../system/retry.ts';
 
 /** In bytes a second, while the snapshot yields. It keeps the open requests from timing out. */
 const TRICKLE: Bytes = 128 * KIB;
-/** As long as restic itself would retry. */
+/** restic does not repeat a request that the guard has refused, so its own retries do not matter here. */
 const RETRY_LIMIT: Millis = 15 * MINUTE;
 /** Timers fire late, so this much unused time may be made up for. */
 const BURST: Millis = 100;
