@@ -4,8 +4,10 @@ import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../base/units.t
 export const STALL_LIMIT: Millis = 30 * MINUTE;
 /** The pause before a storage is read again. */
 export const READ_RETRY: Millis = 3 * SECOND;
-/** Each run of restic retries its requests for 15 minutes. */
+/** How often restic is started at least if the storage has errors. */
 export const RESTIC_RUNS = 5;
+/** It is also started again until a storage has failed for this long, because its own retries differ between releases. */
+export const STORAGE_OUTAGE_LIMIT: Millis = 75 * MINUTE;
 /** How long an aborted job may take to end. Above the time that restic gets to stop. */
 export const ABORT_GRACE: Millis = 8 * SECOND;
 /** How long a killed mongod is waited for. */

@@ -29,7 +29,7 @@ const LARGE_FILE = `a file of ${SIZE / MIB} MiB`;
 const WAIT: Millis = 10 * SECOND;
 /** The time limit without progress. It is longer than two silent attempts at an upload. */
 const STALL_LIMIT: Millis = 4 * MINUTE;
-/** The trial fails after this many retries, because restic itself would repeat a request for 15 minutes. */
+/** The trial fails after this many retries, because restic itself would repeat a request for minutes. */
 const RESTIC_RETRIES = 3;
 /** The memory for the trial's restic. It is small, because the trial may run beside a snapshot. */
 const RESTIC_MEMORY: Bytes = 96 * MIB;

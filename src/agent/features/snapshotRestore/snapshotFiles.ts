@@ -20,7 +20,7 @@ import { workersWithin } from '../../../system/memoryBudget.ts';
 import { childActivity } from '../../../system/progress.ts';
 import { newNonce, temporaryCipher } from '../../../system/temporaryCipher.ts';
 import { MemoryShortage, measuring, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
-import { RESTIC_RUNS } from '../../jobs/limits.ts';
+import { RESTIC_RUNS, STORAGE_OUTAGE_LIMIT } from '../../jobs/limits.ts';
 import { dataPathOf } from '../../jobs/scratchMongod.ts';
 import { whileFlushing } from './flush.ts';
 
@@ -85,6 +85,8 @@ async function read(
 ): Promise<void> {
   const { restic: build, directory, signal } = context;
   const restic = { build, storage, password, workDirectory: join(directory, 'restic') };
+  /** When the storage's present outage began, by `performance.now()`. */
+  let failingSince: number | undefined;
   for (let run = 1; ; run++) {
     const { measure, onSpawn } = childActivity();
     let storageFailed = false;
@@ -98,6 +100,7 @@ async function read(
         onSpawn,
         onRetry: (error) => {
           storageFailed = true;
+          failingSince = error === null ? undefined : (failingSince ?? performance.now());
           context.retrying(error);
         },
       },
@@ -111,7 +114,9 @@ async function read(
       if (!(error instanceof ResticError)) throw failure;
       // A prune may have moved the data to other packs since the index was read.
       const moved = run === 1 && MISSING.test(error.message);
-      if (!moved && !(storageFailed && failure === error && run < RESTIC_RUNS)) throw failure;
+      const isInOutage =
+        performance.now() - (failingSince ?? Number.NEGATIVE_INFINITY) < STORAGE_OUTAGE_LIMIT;
+      if (!moved && !(storageFailed && failure === error && (run < RESTIC_RUNS || isInOutage))) throw failure;
     }
   }
 }
