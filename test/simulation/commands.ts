@@ -70,14 +70,8 @@ export function runCommand(context: CommandContext, command: MemberCommand, end:
       reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: KEYFILE }, end);
       return;
     case 'reopenReplicaSet':
-      if (
-        context.followsHistories &&
-        context.mongod.writable &&
-        context.mongod.machine.term < command.epoch
-      ) {
-        context.mongod.raiseTerm(command.epoch);
-        context.timeline.after(SECOND, () => reopen(context, command.remove, end));
-      } else reopen(context, command.remove, end);
+      if (context.followsHistories) raise(context, command.epoch, () => reopen(context, command.remove, end));
+      else reopen(context, command.remove, end);
       return;
     case 'verifyLogin':
       end(login(context.mongod, command.as) ?? done());
@@ -200,6 +194,26 @@ function reopen(context: CommandContext, hosts: readonly string[], end: Done): v
       },
       finish,
     );
+}
+
+/** Raises the version of the configuration, and then the term. */
+function raise(context: CommandContext, epoch: number, then: () => void): void {
+  const { mongod, timeline } = context;
+  const { config, term } = mongod.machine;
+  const raiseTerm = (): void => {
+    mongod.raiseTerm(epoch);
+    timeline.after(SECOND, then);
+  };
+  if (config === null || !mongod.writable || term >= epoch) then();
+  else if (config.version >= epoch) raiseTerm();
+  else {
+    const raised = { ...plainConfig(config), version: epoch };
+    reconfig(
+      context,
+      { kind: 'reconfig', as: KEYFILE, config: raised, maxTimeMillis: WRITE_LIMIT },
+      raiseTerm,
+    );
+  }
 }
 
 function setFcv({ mongod, timeline }: CommandContext, command: Of<'setFcv'>, end: Done): void {
