@@ -33,6 +33,7 @@ export const MEMBER_CAUSES = [
   'DataDamaged',
   'DiskFull',
   'DiskHanging',
+  'DataWithheld',
   'ProcessExited',
   'RefusingClients',
   'HostUnreachable',

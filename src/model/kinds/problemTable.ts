@@ -80,6 +80,7 @@ const HEALTH = group({ source: 'Health', category: 'Availability', severity: 'wa
   DataDamaged: ['A process found damaged files.', CRASH],
   OutOfDisk: ['A process stopped on a full disk.', { ...CRASH, reason: 'DiskFull' }],
   DiskHanging: ["A member's disk does not complete writes.", { delay: 0 }],
+  DataWithheld: 'Belay has stopped a member, because a later history of its data is known.',
   ProcessExited: ['A process is down.', CRASH],
   RefusingClients: 'A process runs, but refuses new clients.',
   HostUnreachable: 'Neither an agent nor its member can be reached.',

@@ -5,6 +5,7 @@ import { asBelayError, permanent } from '../../../base/error.ts';
 import { formatList } from '../../../base/units.ts';
 import { sourceBackupKey } from '../../../mongodb/effects/core/collation.ts';
 import type { FindOwnData } from '../../../mongodb/effects/core/work.ts';
+import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
 import { ChoiceNeeded } from '../../../mongodb/effects/protection/restore/ownData.ts';
 import { awaitsClone } from '../../../mongodb/plan/core/activity/restore.ts';
 import { wasCompleted } from '../../../mongodb/plan/protection/backup/catalog/backups.ts';
@@ -32,13 +33,15 @@ type Search = Parameters<FindOwnData>[0];
 
 async function findOn(
   deps: Deps,
-  { desired: { namespace, name }, reading }: Search,
+  { desired: { namespace, name }, reading, state }: Search,
   storageName: string,
   backup?: string,
 ): Promise<RecoverySource | null> {
   const storage = await deps.store.get({ kind: 'BackupStorage', namespace, name: storageName });
   if (storage === null) throw permanent('StorageNotFound', 'it does not exist');
-  const hosts = reading.hosts.map((host) => host.name);
+  const hosts = reading.capabilities.dedicatedRuntimes
+    ? storageHosts({ state })
+    : reading.hosts.map((host) => host.name);
   const found = await findRecoverySource(deps, storage, { namespace, name, hosts, backup });
   if (!found.ok && backup === undefined && found.error.choices.length > 0)
     throw new ChoiceNeeded(found.error);

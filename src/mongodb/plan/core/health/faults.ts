@@ -31,6 +31,7 @@ export function causeOf(
   now: Millis,
 ): MemberCause | null {
   if (hasHangingDisk(view) || waitsForDisk(view)) return 'DiskHanging';
+  if (view.facts?.withheld !== undefined) return 'DataWithheld';
   if (isRefusing(view)) return 'RefusingClients';
   if (isHealthy(view, all)) return null;
   if (view.facts === null && heartbeatsOf(memberHost(view.member), set).some(({ healthy }) => healthy))

@@ -88,8 +88,8 @@ function remediesOf({ cause, members: [member] }: HealthProblem, cluster: Manage
   const view = cluster?.all.find((each) => each.member.name === member);
   if (cluster === null || view === undefined)
     return [manual(`check ${member} on its host; Belay does not manage it`)];
-  // InitialSyncFailed has the remedies.
-  if (view.database?.syncFailures) return [];
+  // InitialSyncFailed, or the block about the later data, has the remedies.
+  if (view.database?.syncFailures || cause === 'DataWithheld') return [];
   if (cause === 'MemoryExhausted') return [exhaustionRemedy(cluster.desired, view)];
   if (cause === 'DiskHanging') return hangingDiskRemedies(cluster.all, view);
   if (cause === 'AgentStarved')

@@ -23,6 +23,7 @@ const PREDICATES: Readonly<Record<MemberCause, readonly [string, string?]>> = {
   DataDamaged: ['has damaged data files', 'have damaged data files'],
   DiskFull: ['has a full disk', 'have full disks'],
   DiskHanging: ['has a disk that does not complete writes', 'have disks that do not complete writes'],
+  DataWithheld: ['is stopped because later data exists', 'are stopped because later data exists'],
   ProcessExited: ['stopped unexpectedly'],
   RefusingClients: ['refuses new clients', 'refuse new clients'],
   HostUnreachable: ['is unreachable', 'are unreachable'],

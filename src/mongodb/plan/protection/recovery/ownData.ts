@@ -117,7 +117,11 @@ export const planSearch: Planner = (input) => {
   const { state, desired, observed, now } = input;
   if (!state.searchesOwnData || desired.ownData === undefined) return null;
   const storage = `BackupStorage ${desired.ownData.storage}`;
-  if (!observed.hosts.some(({ connected }) => connected))
+  // Where each member brings its own agent, a host counts as connected before that agent has joined.
+  const hasAgent = observed.capabilities.dedicatedRuntimes
+    ? input.all.some(({ facts }) => facts !== null)
+    : observed.hosts.some(({ connected }) => connected);
+  if (!hasAgent)
     return verdict([wait('AgentNotConnected', `waiting for an agent that can search ${storage}`)], true);
   if (awaitsCheck(input, desired.ownData.storage))
     return verdict([wait('ObservationStale', `waiting for the check of ${storage}, to search it`)], true);
