@@ -74,6 +74,11 @@ export interface ObjectList<Kind extends string = string> {
   /** Watch from here to miss nothing. */
   readonly resourceVersion: string;
 }
+/** Makes a watch read at most `size` changes at once, and only when `inTurn` lets it. */
+export interface WatchPacing {
+  readonly size: number;
+  readonly inTurn: <T>(read: () => Promise<T>) => Promise<T>;
+}
 export interface ObjectEvent {
   readonly type: 'ADDED' | 'MODIFIED' | 'DELETED';
   readonly object: StoredObject;
@@ -253,8 +258,7 @@ export interface Store {
     readonly kinds?: readonly string[];
     readonly namespace?: string | undefined;
     readonly since?: string | undefined;
-    /** The most changes that the watch reads ahead. */
-    readonly chunk?: number;
+    readonly pacing?: WatchPacing;
     readonly signal: AbortSignal;
   }): AsyncIterable<ObjectEvent>;
 

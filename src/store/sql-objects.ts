@@ -57,14 +57,15 @@ export async function listObjects(db: Db, query: ListQuery, chunk: number): Prom
   const items: StoredObject[] = [];
   const limit = query.limit ?? Number.POSITIVE_INFINITY;
   let after: { readonly namespace: string; readonly name: string } | null = start;
-  for (;;) {
-    const rows = await readChunk(db, query, after, chunk);
+  // One more row than the limit tells whether the list continues. A selector may need many more.
+  for (let size = Math.min(limit + 1, chunk); ; size = Math.min(2 * size, chunk)) {
+    const rows = await readChunk(db, query, after, size);
     for (const row of rows) {
       if (!matches(JSON.parse(row.labels))) continue;
       if (items.length >= limit) return page(items, version, true);
       items.push(decodeObject(row));
     }
-    if (rows.length < chunk) return page(items, version, false);
+    if (rows.length < size) return page(items, version, false);
     after = rows.at(-1) as ObjectsTable;
     await nextTurn();
   }

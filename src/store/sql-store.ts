@@ -76,7 +76,7 @@ export async function openSqlStore(
       run.change((write) => objects.updateObject(write, key, change, expect)),
     watch: (query) => {
       const read: ReadChanges = (...slice) => run.read((db) => objects.readChanges(db, ...slice));
-      return watchChanges(read, run.feed, query, query.chunk ?? limits.watchChunk);
+      return watchChanges(read, run.feed, query, limits.watchChunk);
     },
 
     commit: (batch) =>

@@ -1,5 +1,5 @@
 import { permanent } from '../base/error.ts';
-import type { ObjectEvent } from '../engine/store.ts';
+import type { ObjectEvent, Store } from '../engine/store.ts';
 import { fromTheFuture, gone } from './errors.ts';
 import type { Feed } from './feed.ts';
 
@@ -28,13 +28,15 @@ export type ReadChanges = (after: number, filter: ChangeFilter, limit: number) =
 export function watchChanges(
   read: ReadChanges,
   feed: Feed,
-  query: ChangeFilter & { readonly since?: string | undefined; readonly signal: AbortSignal },
+  query: Parameters<Store['watch']>[0],
   limit: number,
 ): AsyncIterable<ObjectEvent> {
   // Read now and not at the first `next()`: what is written between the two must be seen.
   const start = startOf(read, query.since);
   start.catch(() => undefined);
-  return follow(read, feed, query, start, limit);
+  const { pacing } = query;
+  if (pacing === undefined) return follow(read, feed, query, start, limit);
+  return follow((...slice) => pacing.inTurn(() => read(...slice)), feed, query, start, pacing.size);
 }
 
 async function startOf(read: ReadChanges, since: string | undefined): Promise<number> {

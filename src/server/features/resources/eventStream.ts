@@ -15,6 +15,8 @@ export const MAX_STREAMS = 1000;
 export const MAX_UNSENT: Bytes = 16 * MIB;
 /** A client that takes none of its unsent data for this long is disconnected. */
 export const STALL_LIMIT: Millis = MINUTE;
+/** More than one, because a read from PostgreSQL mostly waits. */
+const READS_AT_ONCE = 3;
 /** Keeps proxies from closing an idle stream. */
 const KEEP_ALIVE: Millis = 20 * SECOND;
 
@@ -29,7 +31,9 @@ let open = 0;
 let unsent: Bytes = 0;
 /** The streams that have unsent data, in the order in which they last sent some. */
 const waiting = new Set<EventStream>();
-let lastTurn: Promise<void> = Promise.resolve();
+/** The last turn in each lane. */
+const lanes: Promise<void>[] = Array.from({ length: READS_AT_ONCE }, () => Promise.resolve());
+const ignore = (): void => {};
 
 export const openStreams = (): number => open;
 export const unsentBytes = (): Bytes => unsent;
@@ -94,28 +98,30 @@ export class EventStream {
     if (!this.signal.aborted) this.#write(`event: ${type}\nid: ${id}\ndata: ${JSON.stringify(data)}\n\n`);
   }
 
-  /**
-   * Runs `work` once the client has taken everything. One stream has its turn in each iteration of the event loop, so that
-   * other requests get theirs. Undefined if the watch has ended.
-   */
-  async inTurn<T>(work: () => Promise<T>): Promise<T | undefined> {
+  /** Reads from the store once the client has taken everything. Streams take turns, so that other requests get theirs too. */
+  async inTurn<T>(read: () => Promise<T>): Promise<T> {
     if (this.unsent > 0) await this.#sent.promise;
-    const turn = lastTurn.then(() => nextIteration());
-    lastTurn = turn;
-    await turn;
-    return this.signal.aborted ? undefined : work();
+    const turn = lanes
+      .shift()!
+      .then(() => nextIteration())
+      .then(() => {
+        this.signal.throwIfAborted();
+        return read();
+      });
+    lanes.push(turn.then(ignore, ignore));
+    return turn;
   }
 
   #write(text: string): void {
     const { raw } = this.#reply;
     if (raw.destroyed) return;
-    const data = Buffer.from(text);
-    this.#count(data.length);
+    const bytes = Buffer.byteLength(text);
+    this.#count(bytes);
     if (!waiting.has(this)) {
       this.#sent = Promise.withResolvers();
       this.#beginWaiting();
     }
-    raw.write(data, () => this.#taken(data.length));
+    raw.write(text, () => this.#taken(bytes));
     for (const longest of waiting) if (unsent > MAX_UNSENT && longest !== this) longest.#disconnect();
   }
 

@@ -4,8 +4,8 @@
  * A watch reads a few objects at a time, and holds none while it waits for its client.
  */
 
-import { hash } from 'node:crypto';
 import { setTimeout as after } from 'node:timers/promises';
+import { crc32 } from 'node:zlib';
 import type { FastifyReply } from 'fastify';
 import type { ApiObject } from '../../../api/objects.ts';
 import { permanent } from '../../../base/error.ts';
@@ -19,7 +19,7 @@ import { EventStream, type Message } from './eventStream.ts';
 
 /** The number of objects that a watch reads at once. */
 const PAGE = 16;
-/** With more unsent data, a watch stops reading changes until its client has caught up. */
+/** A client with more unsent data skips the heartbeats of an archive. */
 const BACKLOG: Bytes = 64 * KIB;
 /** Events have no change feed, so they are polled. */
 const EVENTS_EVERY_MILLIS = SECOND;
@@ -66,8 +66,8 @@ class ObjectWatch {
   readonly #stream: EventStream;
   readonly #query: WatchQuery;
   readonly #chosen: (event: ObjectEvent) => ObjectEvent | null;
-  /** The sent objects, if a selector can hide them or their status is live. A live one has a digest. */
-  readonly #sent = new Map<string, string>();
+  /** By uid, the sent objects, if a selector can hide them or their status is live. A live one has a checksum. */
+  readonly #sent = new Map<string, number>();
   /** The version up to which the client has all changes. Undefined until it has the existing objects. */
   #cursor: string | undefined;
   /** The sent versions that the informer did not have yet. */
@@ -97,7 +97,7 @@ class ObjectWatch {
         subscriptions.defer(archiveEnds.onAdvance(kind, (object) => this.#sendAdvance(object)));
       if (liveUpdates) subscriptions.defer(liveUpdates((name) => void this.#sendLive(name)));
       if (since === undefined) await this.#sendExisting();
-      while (await stream.inTurn(() => this.#sendChanges()));
+      await this.#sendChanges();
     });
   }
 
@@ -118,7 +118,7 @@ class ObjectWatch {
     const selection = { kind, namespace, namespaces, labelSelector };
     const sendListed = (object: StoredObject): void => this.#send({ type: 'ADDED', object });
     // The version is taken first, so that a concurrent change is repeated and not lost.
-    const version = (await store.list({ ...selection, limit: 1 })).resourceVersion;
+    const { resourceVersion: version } = await this.#stream.inTurn(() => store.list({ kind, limit: 1 }));
     /** Returns where the next page begins. */
     const sendPage = async (from: string | undefined): Promise<string | undefined> => {
       if (name !== undefined && namespace !== undefined)
@@ -136,34 +136,35 @@ class ObjectWatch {
     this.#stream.send(bookmark(version, this.#id));
   }
 
-  /** Returns true if the client has fallen behind, and false at the end of the watch. */
-  async #sendChanges(): Promise<boolean> {
+  async #sendChanges(): Promise<void> {
     const { kind, namespace } = this.#query;
-    const query = { kinds: [kind], namespace, since: this.#cursor, signal: this.#stream.signal, chunk: PAGE };
+    const stream = this.#stream;
+    const pacing = { size: PAGE, inTurn: stream.inTurn.bind(stream) };
+    const query = { kinds: [kind], namespace, since: this.#cursor, signal: stream.signal, pacing };
     for await (const event of this.#deps.store.watch(query)) {
       this.#cursor = event.object.metadata.resourceVersion;
       this.#send(event);
-      if (this.#stream.unsent > BACKLOG) return true;
     }
-    return false;
   }
 
   #send(event: ObjectEvent): void {
     const { since, present, liveUpdates, labelSelector } = this.#query;
     const change = this.#chosen(event);
     if (change === null) return;
-    const key = keyText(event.object);
+    const cached = this.#deps.informer.get(keyOf(event.object));
+    // All watches can share the informer's string.
+    const key =
+      cached?.metadata.uid === event.object.metadata.uid ? cached.metadata.uid : event.object.metadata.uid;
     // A resuming client may know objects that this stream has not sent.
     const vanished = change.type === 'DELETED' && event.type !== 'DELETED';
     if (vanished && since === undefined && !this.#sent.has(key)) return;
     const data = present(event.object);
-    const cached = this.#deps.informer.get(keyOf(event.object));
     if (cached !== null && change.type !== 'DELETED' && versionOf(cached) < versionOf(event.object))
       this.#ahead.set(key, versionOf(event.object));
     else this.#ahead.delete(key);
     if (change.type === 'DELETED') this.#sent.delete(key);
     else if (liveUpdates || labelSelector !== undefined)
-      this.#sent.set(key, liveUpdates ? digestOf(data) : '');
+      this.#sent.set(key, liveUpdates ? checksumOf(data) : 0);
     this.#stream.send({ type: change.type, id: this.#id, data });
   }
 
@@ -172,7 +173,7 @@ class ObjectWatch {
     const { archiveEnds, outdated } = this.#deps;
     const isKnown =
       versionOf(stored) <= Number(this.#cursor ?? -1) &&
-      versionOf(stored) >= (this.#ahead.get(keyText(stored)) ?? 0);
+      versionOf(stored) >= (this.#ahead.get(stored.metadata.uid) ?? 0);
     if (!isKnown || !this.#selects(stored) || this.#stream.unsent > BACKLOG) return;
     const object = archiveEnds.current(stored);
     if (object !== stored)
@@ -183,10 +184,10 @@ class ObjectWatch {
     const { kind, present, name: selected = name } = this.#query;
     if (selected !== name) return;
     const object = await this.#deps.store.get({ kind, namespace: 'default', name }).catch(() => null);
-    if (object === null || !this.#sent.has(keyText(object))) return;
+    if (object === null || !this.#sent.has(object.metadata.uid)) return;
     const data = present(object);
-    if (this.#sent.get(keyText(object)) === digestOf(data)) return;
-    this.#sent.set(keyText(object), digestOf(data));
+    if (this.#sent.get(object.metadata.uid) === checksumOf(data)) return;
+    this.#sent.set(object.metadata.uid, checksumOf(data));
     this.#stream.send({ type: 'MODIFIED', id: this.#id, data });
   }
 }
@@ -203,12 +204,11 @@ function eventFilter(query: WatchQuery): (event: ObjectEvent) => ObjectEvent | n
 }
 
 const versionOf = ({ metadata }: StoredObject): number => Number(metadata.resourceVersion);
-const keyText = ({ metadata }: StoredObject): string => `${metadata.namespace}/${metadata.name}`;
 
 /** Heartbeat time and free space do not count as changes. */
-function digestOf(data: ApiObject): string {
+function checksumOf(data: ApiObject): number {
   const { lastSeen: _, diskFreeBytes: __, ...status } = data.status ?? {};
-  return hash('sha256', JSON.stringify({ ...data, status }), 'base64');
+  return crc32(JSON.stringify({ ...data, status })) | 0;
 }
 
 /** Streams Event objects, oldest first. A repeated event is resent with its new count. */
