@@ -74,10 +74,10 @@ export interface ObjectList<Kind extends string = string> {
   /** Watch from here to miss nothing. */
   readonly resourceVersion: string;
 }
-/** Makes a watch read at most `size` changes at once, and only when `inTurn` lets it. */
+/** Makes a watch read at most `pageSize` changes at once, which may vary, and only when `inTurn` lets it. */
 export interface WatchPacing {
-  readonly size: number;
-  readonly inTurn: <T>(read: () => Promise<T>) => Promise<T>;
+  readonly pageSize: number;
+  inTurn<T>(read: () => Promise<T>): Promise<T>;
 }
 export interface ObjectEvent {
   readonly type: 'ADDED' | 'MODIFIED' | 'DELETED';

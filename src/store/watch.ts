@@ -1,5 +1,5 @@
 import { permanent } from '../base/error.ts';
-import type { ObjectEvent, Store } from '../engine/store.ts';
+import type { ObjectEvent, Store, WatchPacing } from '../engine/store.ts';
 import { fromTheFuture, gone } from './errors.ts';
 import type { Feed } from './feed.ts';
 
@@ -34,9 +34,7 @@ export function watchChanges(
   // Read now and not at the first `next()`: what is written between the two must be seen.
   const start = startOf(read, query.since);
   start.catch(() => undefined);
-  const { pacing } = query;
-  if (pacing === undefined) return follow(read, feed, query, start, limit);
-  return follow((...slice) => pacing.inTurn(() => read(...slice)), feed, query, start, pacing.size);
+  return follow(read, feed, query, start, query.pacing ?? { pageSize: limit, inTurn: (now) => now() });
 }
 
 async function startOf(read: ReadChanges, since: string | undefined): Promise<number> {
@@ -60,12 +58,13 @@ async function* follow(
   feed: Feed,
   query: ChangeFilter & { readonly signal: AbortSignal },
   start: Promise<number>,
-  limit: number,
+  pacing: WatchPacing,
 ): AsyncGenerator<ObjectEvent> {
   let cursor = await start;
   /** Returns whether more changes may be waiting. A function of its own, so that a sleeping watch holds no objects. */
   async function* nextSlice(): AsyncGenerator<ObjectEvent, boolean> {
-    const slice = await read(cursor, query, limit);
+    const limit = pacing.pageSize;
+    const slice = await pacing.inTurn(() => read(cursor, query, limit));
     if (slice.kept > cursor) throw gone(String(cursor), slice.kept);
     for (const change of slice.changes) {
       if (query.signal.aborted) return false;

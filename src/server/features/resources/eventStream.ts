@@ -5,16 +5,19 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import type { FastifyReply } from 'fastify';
 import { BelayError } from '../../../base/error.ts';
-import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { type Bytes, KIB, MIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { problemDocument } from '../../http/problem.ts';
 
 /** Streams at a time; each holds a connection and a cursor. */
 export const MAX_STREAMS = 1000;
 /** The unsent data of all streams. Beyond it, those that have been waiting longest are disconnected. */
-export const MAX_UNSENT: Bytes = 16 * MIB;
+export const MAX_UNSENT: Bytes = 8 * MIB;
 /** A client that takes none of its unsent data for this long is disconnected. */
 export const STALL_LIMIT: Millis = MINUTE;
+/** A watch reads about this much at once, which is what stays unsent if its client stops reading. */
+const PAGE: Bytes = 32 * KIB;
+const MAX_PAGE_OBJECTS = 64;
 /** More than one, because a read from PostgreSQL mostly waits. */
 const READS_AT_ONCE = 3;
 /** Keeps proxies from closing an idle stream. */
@@ -47,6 +50,8 @@ export class EventStream {
   #sent = Promise.withResolvers<void>();
   #cancelDeadline = (): void => {};
   #failure: unknown;
+  /** The size of the largest recent message. */
+  #messageBytes: Bytes = PAGE;
 
   constructor(deps: Pick<ApiDeps, 'clock' | 'log'>, reply: FastifyReply) {
     this.#deps = deps;
@@ -56,6 +61,11 @@ export class EventStream {
   /** Aborts when the watch must end. */
   get signal(): AbortSignal {
     return this.#ended.signal;
+  }
+
+  /** The number of objects to read next. */
+  get pageSize(): number {
+    return Math.min(Math.ceil(PAGE / this.#messageBytes), MAX_PAGE_OBJECTS);
   }
 
   /** Sends the headers, runs the watch, and reports a failure as the last event. Throws only if too many are open. */
@@ -95,7 +105,10 @@ export class EventStream {
   }
 
   send({ type, id, data }: Message): void {
-    if (!this.signal.aborted) this.#write(`event: ${type}\nid: ${id}\ndata: ${JSON.stringify(data)}\n\n`);
+    if (this.signal.aborted) return;
+    const text = `event: ${type}\nid: ${id}\ndata: ${JSON.stringify(data)}\n\n`;
+    this.#messageBytes = Math.max(text.length, this.#messageBytes / 2);
+    this.#write(text);
   }
 
   /** Reads from the store once the client has taken everything. Streams take turns, so that other requests get theirs too. */

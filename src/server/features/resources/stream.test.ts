@@ -233,8 +233,8 @@ test('a watch cannot be resumed within the existing objects, of which it would m
 test.each(['', '&resourceVersion=0'])(
   'clients that do not read hold a bounded amount of data until their deadline, and one that reads misses nothing %s',
   async (query) => {
-    const [objects, stalled] = [200, 30];
-    const annotations = { note: 'x'.repeat(100 * KIB) };
+    const [objects, stalled] = [100, 30];
+    const annotations = { note: 'x'.repeat(200 * KIB) };
     for (let index = 0; index < objects; index++) await put(`host-${index}`, {}, { annotations });
     await expect.poll(openStreams).toBe(0);
     const list = vi.spyOn(rig.store, 'list');

@@ -17,8 +17,6 @@ import type { ApiDeps } from '../../deps.ts';
 import { presentEvent, presentObject } from '../../objects/present.ts';
 import { EventStream, type Message } from './eventStream.ts';
 
-/** The number of objects that a watch reads at once. */
-const PAGE = 16;
 /** A client with more unsent data skips the heartbeats of an archive. */
 const BACKLOG: Bytes = 64 * KIB;
 /** Events have no change feed, so they are polled. */
@@ -125,7 +123,7 @@ class ObjectWatch {
         return void (await store
           .get({ kind, namespace, name })
           .then((object) => object && sendListed(object)));
-      const page = await store.list({ ...selection, limit: PAGE, continue: from });
+      const page = await store.list({ ...selection, limit: this.#stream.pageSize, continue: from });
       page.items.forEach(sendListed);
       return page.continue ?? undefined;
     };
@@ -139,8 +137,7 @@ class ObjectWatch {
   async #sendChanges(): Promise<void> {
     const { kind, namespace } = this.#query;
     const stream = this.#stream;
-    const pacing = { size: PAGE, inTurn: stream.inTurn.bind(stream) };
-    const query = { kinds: [kind], namespace, since: this.#cursor, signal: stream.signal, pacing };
+    const query = { kinds: [kind], namespace, since: this.#cursor, signal: stream.signal, pacing: stream };
     for await (const event of this.#deps.store.watch(query)) {
       this.#cursor = event.object.metadata.resourceVersion;
       this.#send(event);
