@@ -53,8 +53,10 @@ export function rawCursor(
   command: Document,
   { batchBytes = BATCH_BYTES, timeout = COMMAND_TIMEOUT }: CursorOptions = {},
 ): RawCursor {
+  // The server's defaults are meant for applications. `defaultMaxTimeMS` would limit the whole cursor, however much it has to read.
+  const unlimited = { maxTimeMS: 0, ...('sort' in command && { allowDiskUse: true }) };
   // Unlike `find`, this sends the read concern as it is.
-  const cursor = db.runCursorCommand(command, { raw: true });
+  const cursor = db.runCursorCommand({ ...command, ...unlimited, ...command }, { raw: true });
   const next = async (): Promise<Buffer[]> => {
     if (!(await bounded(systemClock, cursor.hasNext(), timeout))) return [];
     const batch = await takeBatch(cursor, batchIn);

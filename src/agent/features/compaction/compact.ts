@@ -129,7 +129,8 @@ async function compactCollection(job: Job, collection: StoredCollection): Promis
   const target = maxWireVersion >= WIRE_VERSION_8_0 && { freeSpaceTargetMB: LEAST_GAIN / MIB };
   const db = client.db(collection.db);
   const limits = (): object => ({ maxTimeMS: job.remaining(), comment: COMMENT });
-  const scan = { count: collection.name, query: { _id: { $exists: false } }, hint: { $natural: 1 } };
+  // With a filter, `notablescan` would refuse the scan.
+  const scan = { count: collection.name, hint: { $natural: 1 } };
   let unused = await readUnusedSpace(client, collection);
   for (let attempt = 1; attempt <= ATTEMPTS && unused.reusableBytes >= LEAST_GAIN; attempt++) {
     try {
