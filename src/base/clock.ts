@@ -42,3 +42,10 @@ export function repeat(clock: Clock, interval: Millis, work: () => void | Promis
     cancel();
   };
 }
+
+/** A clock that shows an earlier time is wrong, because Belay did not exist yet. */
+export const EARLIEST_TIME: Millis = Date.UTC(2026, 0, 1);
+
+/** Whether a wait of at most `longest` is still running. An end that lies further ahead was set before the clock was put back. */
+export const isWaiting = (until: Millis, now: Millis, longest: Millis): boolean =>
+  now < until && (until - now <= longest || until === Number.POSITIVE_INFINITY);

@@ -2,7 +2,7 @@ import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../protocol/external.ts';
-import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
+import type { HostFacts, HostWarning, MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
 import type {
   CommandOutcome,
   ConfigInputs,
@@ -46,6 +46,8 @@ export interface Agents {
   host(name: string): HostReport | null;
   /** The version of the host's agent, if it keeps connecting and is refused as too old. */
   refusedVersion?(host: string): string | undefined;
+  /** What the channel has found wrong with the host's machine. Each code is that of a problem. */
+  findings?(host: string): readonly HostWarning[];
   /** The mark that a fenced request would carry now. */
   mark?(): string | null;
   member(ref: MemberRef): MemberReport | null;

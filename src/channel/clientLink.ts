@@ -7,6 +7,7 @@ import { asBelayError, BelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import { lookupFailure, sharedLookup } from '../net/lookup.ts';
+import { CORRECT_CLOCK } from '../protocol/clocks.ts';
 import { object, text } from '../protocol/schema.ts';
 import type { AgentIdentity, ConnectOptions } from './clientOptions.ts';
 import {
@@ -32,7 +33,7 @@ import {
   type ServerMessage,
 } from './protocol.ts';
 import { disconnected, Requests } from './requests.ts';
-import { checkControlPlaneIdentity } from './serverIdentity.ts';
+import { checkControlPlaneIdentity, isOutsideDates } from './serverIdentity.ts';
 import { timelineOfMark } from './storeMark.ts';
 import { decode } from './wire.ts';
 
@@ -76,7 +77,11 @@ export class ControlPlaneLink {
     });
     ws.on('open', () => this.#greet());
     ws.on('message', (data) => this.#receive(String(data)));
-    ws.on('ping', () => this.#alive());
+    ws.on('ping', () => {
+      this.#alive();
+      // This follows the automatic pong, and tells the control plane the host's time.
+      ws.pong(String(this.#options.clock.now()));
+    });
     ws.on('pong', () => this.#alive());
     ws.on('error', (error) => this.#logFailure(error));
     ws.on('close', (code, reason) => this.#lost(ws, code, String(reason)));
@@ -156,6 +161,12 @@ export class ControlPlaneLink {
     const fix = 'if the host was deleted, start the agent with a new join token';
     if (isUnauthorized(failure))
       log.warn('the control plane rejects the certificate of this host', { url, fix });
+    else if (isOutsideDates(failure.code))
+      log.warn("by this host's clock, the control plane's certificate is not valid", {
+        url,
+        error,
+        fix: CORRECT_CLOCK,
+      });
     else log.warn('cannot connect to the control plane', { url, error });
   }
 

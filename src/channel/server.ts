@@ -12,6 +12,7 @@ import type { Log } from '../base/log.ts';
 import type { Millis } from '../base/units.ts';
 import { tooOldAgent } from '../protocol/agentVersion.ts';
 import { externalMemberFacts } from '../protocol/external.ts';
+import type { HostWarning } from '../protocol/facts.ts';
 import { list, secretText } from '../protocol/schema.ts';
 import { TUNNEL_POLL, tunnelReply } from '../protocol/tunnel.ts';
 import type { AgentChange, Agents, HostReport, MemberRef, MemberReport } from './agents.ts';
@@ -37,6 +38,7 @@ import {
 import { classifyHeartbeats } from './mongodErrors.ts';
 import { type AgentAsk, encodeAsk, type RenewedIdentity } from './protocol.ts';
 import { type AskOptions, disconnected } from './requests.ts';
+import { isOutsideDates } from './serverIdentity.ts';
 import { AgentLink } from './serverLink.ts';
 import { type FullState, HostEntry } from './serverState.ts';
 import { decode } from './wire.ts';
@@ -45,7 +47,7 @@ import { decode } from './wire.ts';
 export interface PeerIdentity {
   readonly certificate: X509Certificate;
   readonly commonName: string;
-  /** Expiry can hide other verification errors, so only the possession of the key is proven. */
+  /** The certificate is expired or not yet valid. That can hide other errors, so only the possession of the key is proven. */
   readonly expired?: boolean;
 }
 
@@ -126,6 +128,10 @@ export class AgentServer implements Agents {
 
   refusedVersion(host: string): string | undefined {
     return this.host(host)?.connected ? undefined : this.#refusals.get(host)?.version;
+  }
+
+  findings(host: string): readonly HostWarning[] {
+    return [this.#entries.get(host)?.clockFinding].filter((finding) => finding !== undefined);
   }
 
   member(ref: MemberRef): MemberReport | null {
@@ -238,7 +244,7 @@ export class AgentServer implements Agents {
   }
 
   async #identify(socket: TLSSocket): Promise<Authenticated | null> {
-    const expired = String(socket.authorizationError) === 'CERT_HAS_EXPIRED';
+    const expired = isOutsideDates(socket.authorizationError);
     if (!socket.authorized && !(expired && this.#options.verifyExpired)) return null;
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) return null;

@@ -23,3 +23,7 @@ export function controlPlaneCas(bundle: string): readonly string[] {
   const certificates = bundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   return certificates.filter((pem) => !new X509Certificate(pem).subject.includes(`CN=${DATABASE_CA_NAME}`));
 }
+
+/** Whether a TLS error says that the time is outside a certificate's dates. */
+export const isOutsideDates = (code: unknown): boolean =>
+  code === 'CERT_HAS_EXPIRED' || code === 'CERT_NOT_YET_VALID';

@@ -1,4 +1,5 @@
 /** The control plane's connection to one agent. */
+
 import type { WebSocket } from 'ws';
 import { type Clock, monotonicNow } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
@@ -6,6 +7,7 @@ import type { Log } from '../base/log.ts';
 import { hash } from '../base/rng.ts';
 import type { Millis } from '../base/units.ts';
 import { isAgentTooOld, OLDEST_AGENT } from '../protocol/agentVersion.ts';
+import { offsetBetween } from '../protocol/clocks.ts';
 import { object, text } from '../protocol/schema.ts';
 import type { AgentChange } from './agents.ts';
 import { readOperationFacts } from './facts.ts';
@@ -45,6 +47,8 @@ export class AgentLink {
   /** The agent's uptime minus this process's, from its last message. A delay of that message only makes requests expire earlier. */
   #uptimeOffset: Millis | undefined;
   #missed = 0;
+  /** When the first of the unanswered pings was sent, on the monotonic clock. */
+  #pingedAt: Millis = 0;
   #greeted = false;
   #ended = false;
   #cancelHello: () => void = () => {};
@@ -59,7 +63,7 @@ export class AgentLink {
     });
     const { ws } = options;
     ws.on('message', (data) => this.#receive(String(data)));
-    ws.on('pong', () => this.#alive());
+    ws.on('pong', (data) => this.#readClock(String(data)));
     ws.on('ping', () => this.#alive());
     ws.on('error', (error) =>
       options.log.debug('agent connection', { host: options.host, error: error.message }),
@@ -84,7 +88,7 @@ export class AgentLink {
       this.#options.ws.terminate();
       return;
     }
-    this.#missed++;
+    if (this.#missed++ === 0) this.#pingedAt = monotonicNow(this.#options.clock);
     this.#options.ws.ping();
   }
 
@@ -98,6 +102,16 @@ export class AgentLink {
   #alive(): void {
     this.#missed = 0;
     this.#options.entry()?.alive(this.#options.clock.now());
+  }
+
+  /** An agent answers each ping with an empty pong, and from 0.9.0 on with another that has its time. */
+  #readClock(data: string): void {
+    this.#alive();
+    if (!/^\d{1,15}$/.test(data)) return;
+    const { clock, entry, changed } = this.#options;
+    const now = clock.now();
+    const sent = now - (monotonicNow(clock) - this.#pingedAt);
+    changed(entry()?.noteClock(offsetBetween(Number(data), sent, now), now) ?? []);
   }
 
   #receive(data: string): void {
@@ -152,6 +166,7 @@ export class AgentLink {
     this.#send({ t: 'welcome', v: PROTOCOL_VERSION, controlPlane });
     log.debug('agent connected', { host, members: message.members.length });
     changed(changes);
+    this.ping();
   }
 
   async #answer(method: string, params: unknown): Promise<unknown> {

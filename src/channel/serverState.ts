@@ -1,7 +1,9 @@
 /** The cached reports of one host. */
+
 import { equalValues } from '../base/equal.ts';
 import type { Millis } from '../base/units.ts';
-import type { HostFacts } from '../protocol/facts.ts';
+import { clockFinding } from '../protocol/clocks.ts';
+import type { HostFacts, HostWarning } from '../protocol/facts.ts';
 import type { AgentChange, MemberReport } from './agents.ts';
 import { type MemberItem, readHostFacts, readMemberItem } from './facts.ts';
 import type { AgentMessage, Hello } from './protocol.ts';
@@ -30,6 +32,8 @@ export class HostEntry<Link> {
   link: Link | null = null;
   /** Identifies the agent process. */
   session = '';
+  /** Present while the clocks of the connected host and of the control plane cannot both be right. */
+  clockFinding: HostWarning | undefined;
   readonly #members = new Map<string, MemberItem>();
 
   constructor(facts: HostFacts) {
@@ -40,8 +44,16 @@ export class HostEntry<Link> {
     this.report.seenAt = now;
   }
 
+  noteClock(offset: Millis, now: Millis): readonly AgentChange[] {
+    const host = this.report.facts.name;
+    const before = this.clockFinding;
+    this.clockFinding = clockFinding(host, offset, now);
+    return equalValues(before, this.clockFinding) ? [] : [{ kind: 'host', host }, ...this.memberChanges()];
+  }
+
   detach(): void {
     this.link = null;
+    this.clockFinding = undefined;
     this.report.connected = false;
   }
 

@@ -1,5 +1,7 @@
 /** Reads the state that affects elections or write acknowledgement and that `replSetGetConfig` does not show. */
+
 import type { Document } from 'mongodb';
+import { isWaiting } from '../base/clock.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { ReplicationFacts, ReplSetConfig } from '../protocol/facts.ts';
 import type { Ask } from './command.ts';
@@ -39,7 +41,7 @@ export class ReplicationMonitor {
 
   async read(ask: Ask, { status, config, isShard, now }: Input): Promise<ReplicationFacts> {
     const isPrimary = status['myState'] === 1;
-    if ((isPrimary || status['myState'] === 2) && now >= this.#dueAt) {
+    if ((isPrimary || status['myState'] === 2) && !isWaiting(this.#dueAt, now, POLL_INTERVAL)) {
       this.#dueAt = now + POLL_INTERVAL;
       await this.#readFsyncLock(ask).catch(ignoreRefusal);
       if (isPrimary) this.#frozenUntil = 0;

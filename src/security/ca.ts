@@ -3,10 +3,10 @@ import 'reflect-metadata';
 import { createHash, randomBytes, webcrypto, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, EARLIEST_TIME } from '../base/clock.ts';
 import { type BelayError, permanent } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
-import { DAY, HOUR, MINUTE, type Millis } from '../base/units.ts';
+import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../base/units.ts';
 import type { CaInfo } from '../protocol/trust.ts';
 import { type CaRotationPhase, trustOf } from '../protocol/trust.ts';
 import type { Subject } from './subject.ts';
@@ -30,7 +30,9 @@ const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 /** The CA outlives every cluster's usual life; leaves are renewed long before. */
 const CA_LIFE: Millis = 10 * 365 * DAY;
 const LEAF_LIFE: Millis = 365 * DAY;
-/** Certificates begin a little in the past: hosts' clocks differ. */
+/** Certificates are valid from 1970, so that no clock that is or was wrong finds them not yet valid. mongod takes the time 0 for an error. */
+const ALWAYS = new Date(SECOND);
+/** A `dated` certificate begins a little in the past: hosts' clocks differ. */
 export const BACKDATE: Millis = 5 * MINUTE;
 /** A leaf shorter than this could not be renewed in time; the CA is at its end. */
 const LEAST_LIFE: Millis = HOUR;
@@ -241,8 +243,8 @@ async function makeCa(organization: string, commonName: string, now: Millis): Pr
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: newSerial(),
     name: nameOf({ O: organization, CN: commonName }),
-    notBefore: new Date(now - BACKDATE),
-    notAfter: new Date(now + CA_LIFE),
+    notBefore: ALWAYS,
+    notAfter: new Date(Math.max(now, EARLIEST_TIME) + CA_LIFE),
     signingAlgorithm: ALGORITHM,
     keys,
     extensions: [
@@ -262,7 +264,7 @@ export async function issueFromNewCa(
 ): Promise<IssuedCertificate & { readonly caPem: string }> {
   const { keyPem, certificatePem } = splitCombined(await makeCa('Belay', `${request.commonName} CA`, now));
   const { certificate, key } = await readCa(keyPem, certificatePem);
-  const issued = await issue(certificate, key, { validForMillis: CA_LIFE, ...request }, now);
+  const issued = await issue(certificate, key, { validForMillis: Number.POSITIVE_INFINITY, ...request }, now);
   return { ...issued, caPem: certificatePem };
 }
 
@@ -333,15 +335,16 @@ async function certify(
   publicKey: Key,
   now: Millis,
 ): Promise<x509.X509Certificate> {
-  const notAfter = Math.min(now + (request.validForMillis ?? LEAF_LIFE), ca.notAfter.getTime());
-  if (notAfter - now < Math.min(LEAST_LIFE, request.validForMillis ?? LEAST_LIFE)) throw caEnds(ca);
+  const life = request.validForMillis ?? LEAF_LIFE;
+  const notAfter = Math.min(now + life, ca.notAfter.getTime());
+  if (Number.isFinite(life) && notAfter - now < Math.min(LEAST_LIFE, life)) throw caEnds(ca, now);
   return x509.X509CertificateGenerator.create({
     serialNumber: newSerial(),
     subject: request.subject
       ? exactName(request.subject)
       : nameOf({ O: request.organization, OU: request.organizationalUnit, CN: request.commonName }),
     issuer: ca.subjectName,
-    notBefore: new Date(Math.max(now - BACKDATE, ca.notBefore.getTime())),
+    notBefore: request.dated ? new Date(Math.max(now - BACKDATE, ca.notBefore.getTime())) : ALWAYS,
     notAfter: new Date(notAfter),
     signingAlgorithm: ALGORITHM,
     publicKey,
@@ -383,11 +386,11 @@ function alternativeName(name: string): { type: 'dns' | 'ip'; value: string } {
   );
 }
 
-const caEnds = (ca: x509.X509Certificate): BelayError =>
+const caEnds = (ca: x509.X509Certificate, now: Millis): BelayError =>
   permanent(
     'CertificateAuthorityExpires',
-    `the CA expires on ${ca.notAfter.toISOString()}`,
-    'Rotate the CA; certificates cannot outlive it.',
+    `the CA expires on ${ca.notAfter.toISOString()}, and the clock shows ${new Date(now).toISOString()}`,
+    'Correct the clock, or rotate the CA; certificates cannot outlive it.',
   );
 
 /** O, OU, CN in the order given; parts without a value are left out. */

@@ -135,10 +135,19 @@ export async function heartbeat(db: Db | Tx, request: Heartbeat, now: Millis): P
     // After the clock is set back, past control planes would otherwise appear to be running.
     .where('expires_at', '<=', now + 2 * request.ttl)
     .execute();
+  const leases = (await db.selectFrom('leases').selectAll().execute()).map(decodeLease);
+  // A holder that ended while the clock was ahead would otherwise keep its leases until that time.
+  const latest = now + 2 * request.ttl;
+  if (leases.some(({ expiresAt }) => expiresAt > latest))
+    await db
+      .updateTable('leases')
+      .set({ expires_at: now + request.ttl })
+      .where('expires_at', '>', latest)
+      .execute();
   return {
     now,
     version,
-    leases: (await db.selectFrom('leases').selectAll().execute()).map(decodeLease),
+    leases,
     peers: peers.map((peer) => ({ ...peer, unreachable: JSON.parse(peer.unreachable) })),
     timeline: Number((await settingRow(db, TIMELINE_SETTING))?.value ?? 0),
     rolledBack: (await settingRow(db, ROLLBACK_SETTING)) !== undefined,

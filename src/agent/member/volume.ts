@@ -64,7 +64,7 @@ export class MemberVolume {
 
   async #count(dataPath: string): Promise<void> {
     const now = this.#context.clock.now();
-    if (this.#countedAt !== null && now - this.#countedAt < COUNT_EVERY) return;
+    if (this.#countedAt !== null && Math.abs(now - this.#countedAt) < COUNT_EVERY) return;
     this.#countedAt = now;
     const used = await usedBytes(dataPath);
     const reported = this.#usedBytes;

@@ -174,7 +174,10 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
     const facts = deps.agents.member({ host, serviceId })?.facts;
     const revision = facts && deps.archiveEnds.revisionOf(object.metadata.uid, facts);
     parts.push(revision, report?.facts, report?.connected, deps.informer.get(hostKey(host)));
-    parts.push(deps.agents.refusedVersion?.(host));
+    parts.push(
+      deps.agents.refusedVersion?.(host),
+      ...(deps.agents.findings?.(host) ?? []).map(({ message }) => message),
+    );
   }
   const asked = deps.operationIndex.open(object);
   if (asked.some(needsPlacement) || mayReplace(deps, cluster)) return null;
@@ -239,12 +242,14 @@ export function readMember(agents: Agents, member: MemberState): ObservedMember 
   if (host === null || serviceId === null) return { name, facts: null, observedAt: null, connected: false };
   const report = agents.member({ host, serviceId });
   const refusedAgent = agents.refusedVersion?.(host);
+  const hostFindings = agents.findings?.(host) ?? [];
   return {
     name,
     facts: report?.facts ?? null,
     observedAt: report?.observedAt ?? null,
     connected: agents.host(host)?.connected ?? false,
     ...(refusedAgent !== undefined && { refusedAgent }),
+    ...(hostFindings.length > 0 && { hostFindings }),
   };
 }
 

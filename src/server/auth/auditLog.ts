@@ -1,5 +1,7 @@
 /** Writes audit records for all APIs. */
+
 import type { Clock } from '../../base/clock.ts';
+import { isWaiting } from '../../base/clock.ts';
 import { equalValues } from '../../base/equal.ts';
 import type { Log } from '../../base/log.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
@@ -73,7 +75,8 @@ export function openAuditLog({
 }): AuditLog {
   let window = { until: 0, addresses: [] as string[] };
   const takeAnonymousSlot = (address: string): boolean => {
-    if (clock.now() >= window.until) window = { until: clock.now() + MINUTE, addresses: [] };
+    if (!isWaiting(window.until, clock.now(), MINUTE))
+      window = { until: clock.now() + MINUTE, addresses: [] };
     const { addresses } = window;
     const used = addresses.filter((other) => other === address).length;
     if (addresses.length >= ANONYMOUS_TOTAL || used >= ANONYMOUS_PER_ADDRESS) return false;

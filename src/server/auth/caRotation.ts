@@ -25,6 +25,7 @@ import { CERTIFICATE_RENEWAL } from '../../mongodb/plan/core/limits.ts';
 import type { State } from '../../mongodb/plan/core/types.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 import type { StoredDatabaseCas } from './databaseCas.ts';
+import { CERTIFICATE_LIFE } from './hostKeys.ts';
 
 const POLL_INTERVAL: Millis = 5 * SECOND;
 /** Minimum length of a phase: every control plane has read it by then, and effects that started before it have ended. */
@@ -92,7 +93,10 @@ export class CaRotation {
     const { ca, clock, log } = this.#deps;
     await ca.refresh();
     this.#renewAgents();
-    if (ca.authority.notAfter - clock.now() <= CERTIFICATE_RENEWAL && clock.now() - this.#warnedAt >= DAY) {
+    if (
+      ca.authority.notAfter - clock.now() <= CERTIFICATE_RENEWAL &&
+      Math.abs(clock.now() - this.#warnedAt) >= DAY
+    ) {
       this.#warnedAt = clock.now();
       const notAfter = new Date(ca.authority.notAfter).toISOString();
       log.warn('the control-plane CA expires soon; run belay rotate ca', { notAfter });
@@ -109,16 +113,17 @@ export class CaRotation {
   }
 
   #settled(ca: ReplaceableAuthority): boolean {
-    return this.#deps.clock.now() - ca.changedAt >= CA_PHASE_MINIMUM;
+    return Math.abs(this.#deps.clock.now() - ca.changedAt) >= CA_PHASE_MINIMUM;
   }
 
-  /** Renews the certificate of each agent whose issuer or trust bundle is out of date. */
+  /** Renews the certificate of each agent whose issuer or trust bundle is out of date, or which was issued while the clock was ahead. */
   #renewAgents(): void {
-    const { ca, agents, log } = this.#deps;
+    const { ca, agents, clock, log } = this.#deps;
     for (const { facts, connected } of agents.hosts()) {
       const { name, identity } = facts;
       if (!connected || identity === undefined || this.#renewing.has(name)) continue;
-      if (outdatedHolders(ca.authority, [{ name, ...identity }]).length === 0) continue;
+      const isPostdated = identity.notAfter > clock.now() + CERTIFICATE_LIFE + DAY;
+      if (!isPostdated && outdatedHolders(ca.authority, [{ name, ...identity }]).length === 0) continue;
       this.#renewing.add(name);
       agents
         .renewIdentity(name)

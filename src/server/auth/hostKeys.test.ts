@@ -37,7 +37,13 @@ async function renew(certificate: X509Certificate, stored = certificate): Promis
 
 /** A certificate whose key is not recorded, as Belay 0.1.0 issued them. */
 async function unrecorded(organizationalUnit = 'agents'): Promise<X509Certificate> {
-  const issued = await ca.issue({ commonName: 'db1', organizationalUnit, names: [], usages: ['client'] });
+  const issued = await ca.issue({
+    commonName: 'db1',
+    organizationalUnit,
+    names: [],
+    usages: ['client'],
+    dated: true,
+  });
   return new X509Certificate(issued.certificatePem);
 }
 

@@ -12,7 +12,7 @@ import { BACKDATE } from '../../security/ca.ts';
 import type { CertificateAuthority } from '../../security/types.ts';
 
 /** Agents renew their certificate in the last third of this time. */
-const CERTIFICATE_LIFE: Millis = 90 * DAY;
+export const CERTIFICATE_LIFE: Millis = 90 * DAY;
 /** OU of agent certificates. */
 const AGENT_UNIT = 'hosts';
 /** OU of agent certificates issued by Belay 0.1.0, which recorded no keys. */
@@ -67,8 +67,8 @@ export async function authenticateHost(store: Store, certificate: X509Certificat
 }
 
 /**
- * Lets a host that was down while its certificate expired connect and renew it. The recorded key identifies the host,
- * until a day after a successor was issued; that day covers a lost renewal response.
+ * Lets a host connect and renew a certificate that is outside its dates, because the host was down or a clock is or was wrong.
+ * The recorded key identifies the host, until a day after a successor was issued; that day covers a lost renewal response.
  */
 export async function authenticateExpired(
   store: Store,
@@ -79,7 +79,11 @@ export async function authenticateExpired(
   const host = await store.get(hostKey(name));
   const keys = host === null ? [] : agentKeysOf(host);
   const position = keys.findIndex(({ sha256 }) => sha256 === keyOf(certificate).sha256);
-  const superseded = keys.slice(position + 1).some(({ issuedAt }) => now - Date.parse(issuedAt) > DAY);
+  // A successor that is dated before its predecessor was issued under a wrong clock, so its age is unknown.
+  const ownIssue = Date.parse(keyOf(certificate).issuedAt);
+  const superseded = keys
+    .slice(position + 1)
+    .some(({ issuedAt }) => ownIssue <= Date.parse(issuedAt) && now - Date.parse(issuedAt) > DAY);
   return position < 0 || superseded ? null : name;
 }
 
@@ -171,6 +175,7 @@ async function sign(ca: CertificateAuthority, name: string, csrPem: string): Pro
     organizationalUnit: AGENT_UNIT,
     names: [],
     usages: ['client'],
+    dated: true,
     validForMillis: CERTIFICATE_LIFE,
   });
   return certificatePem;

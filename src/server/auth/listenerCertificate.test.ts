@@ -2,7 +2,6 @@ import { X509Certificate } from 'node:crypto';
 import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../../test/support/store/clock.ts';
 import { openMemoryStore } from '../../../test/support/store/memory.ts';
-import { DAY } from '../../base/units.ts';
 import { openCertificateAuthority } from '../../security/ca.ts';
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
@@ -11,8 +10,8 @@ import { listenerCertificate } from './listenerCertificate.ts';
 const certificateIn = (pem: string): X509Certificate =>
   new X509Certificate(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/.exec(pem)?.[0] ?? '');
 
-async function listener(clients: boolean) {
-  const clock = new ManualClock(Date.UTC(2030, 0, 1));
+async function listener(clients: boolean, now = Date.UTC(2030, 0, 1)) {
+  const clock = new ManualClock(now);
   const secrets = await openSecrets(openMemoryStore({ clock }), masterKeyFrom(new Uint8Array(32).fill(1)));
   const ca = await openCertificateAuthority(secrets, clock, { organization: 'Belay' });
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
@@ -25,19 +24,18 @@ async function listener(clients: boolean) {
   return { clock, ca, own, contexts, stop };
 }
 
-test('A9.4 a control plane that runs for long shows a new certificate long before the first ends', async () => {
-  const { clock, own, contexts, stop } = await listener(false);
-  const first = certificateIn(own.pem);
-  expect(first.checkHost('control')).toBe('control');
-  clock.advance(122 * DAY);
-  await vi.waitFor(() => expect(contexts).toHaveLength(1), { timeout: 20_000 });
-  const next = certificateIn(contexts[0]?.cert ?? '');
-  expect(next.validToDate.getTime() - first.validToDate.getTime()).toBeGreaterThan(120 * DAY);
-  expect(contexts[0]?.ca).toBeUndefined();
-  stop();
-  clock.advance(122 * DAY);
-  expect(contexts).toHaveLength(1);
-});
+test.each([1970, 2000, 2023, 2031, 2060])(
+  'A9.4 a listener and a CA from a first start in %i are valid once the clock is corrected, and for years',
+  async (year) => {
+    const { ca, own, stop } = await listener(false, Date.UTC(year, 0, 1));
+    stop();
+    expect(certificateIn(own.pem).checkHost('control')).toBe('control');
+    for (const { validFromDate, validToDate } of [own.pem, ca.caPem].map(certificateIn)) {
+      expect(validFromDate.getUTCFullYear()).toBe(1970);
+      expect(validToDate.getUTCFullYear()).toBeGreaterThanOrEqual(2035);
+    }
+  },
+);
 
 test('S12 a listener follows a replaced authority at once: whom it trusts first, then what it shows', async () => {
   const { ca, contexts, stop } = await listener(true);

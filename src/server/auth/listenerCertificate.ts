@@ -1,21 +1,19 @@
-/** Issues and renews listener certificates. */
+/**
+ * Issues the certificates of the listeners. They are valid as long as their CA, so they do not depend on this machine's clock.
+ * Their keys are never stored, and each start makes new ones.
+ */
 import type { Server } from 'node:https';
 import { hostname } from 'node:os';
 import { isWildcard } from '../../base/address.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { DAY, type Millis } from '../../base/units.ts';
+import { MINUTE } from '../../base/units.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
-
-/** The certificate is also reissued at every start. */
-const LIFE: Millis = 365 * DAY;
-/** Well before expiry. */
-const RENEW_AFTER: Millis = LIFE / 3;
 
 export interface ListenerCertificate {
   /** Key and certificate. */
   readonly pem: string;
-  /** Keeps the server's certificate renewed without closing connections. Returns a cancel function. */
+  /** Replaces the server's certificate when the CA changes, without closing connections. Returns a cancel function. */
   keep(server: Pick<Server, 'setSecureContext'>): () => void;
 }
 
@@ -38,7 +36,7 @@ export async function listenerCertificate(
     commonName,
     names: [...new Set(names)],
     usages: ['server'],
-    validForMillis: LIFE,
+    validForMillis: Number.POSITIVE_INFINITY,
   } as const;
   const issue = async (): Promise<string> => (await ca.issue(request)).combinedPem.reveal();
   const pem = await issue();
@@ -50,18 +48,12 @@ export async function listenerCertificate(
         server.setSecureContext({ key: next, cert: next, ...(options.clients ? { ca: ca.caPem } : {}) });
         log.info('renewed the certificate of a listener', { commonName });
         cancel();
-        arm(RENEW_AFTER);
       } catch (failure) {
         cancel();
         log.warn('listener certificate renewal failed', { failure });
-        arm(DAY);
+        cancel = clock.at(clock.now() + MINUTE, () => void renew());
       }
     };
-    const arm = (wait: Millis): void => {
-      cancel = clock.at(clock.now() + wait, () => void renew());
-    };
-    arm(RENEW_AFTER);
-    // Renew immediately when the issuer or trust bundle changes.
     const leave = ca.onChange(() => void renew());
     return () => {
       leave();

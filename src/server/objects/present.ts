@@ -9,6 +9,7 @@ import { topologyStatus } from '../../maintenance/availability/index.ts';
 import type { Holder } from '../../maintenance/service/ports.ts';
 import { API_VERSION } from '../../model/index.ts';
 import { AGENT_TOO_OLD, tooOldAgent } from '../../protocol/agentVersion.ts';
+import type { HostWarning } from '../../protocol/facts.ts';
 import { agentKeysOf } from '../auth/hostKeys.ts';
 
 export function presentObject<Stored extends StoredObject>(object: Stored): ApiObject<Stored['kind']> {
@@ -77,11 +78,17 @@ export function presentHost(
   members: readonly string[],
   held: Holder | null,
   refusedVersion: string | undefined,
+  findings: readonly HostWarning[] = [],
 ): ApiObject {
   const base = presentObject(object);
   const until = held?.until == null ? {} : { until: new Date(held.until).toISOString() };
   const maintenance = held === null ? {} : { maintenance: { task: held.task, owner: held.owner, ...until } };
-  const known = { members, agentKeys: agentKeysOf(object), ...maintenance };
+  const known = {
+    members,
+    agentKeys: agentKeysOf(object),
+    ...maintenance,
+    ...(findings.length > 0 && { findings }),
+  };
   if (refusedVersion !== undefined) {
     const finding = { code: AGENT_TOO_OLD, ...tooOldAgent(object.metadata.name, refusedVersion) };
     const refusal = { agentVersion: refusedVersion, message: finding.message, findings: [finding] };
@@ -107,8 +114,11 @@ export function presentHost(
       diskFreeBytes: facts.diskFreeBytes,
       ...(facts.fingerprint === null ? {} : { fingerprint: facts.fingerprint }),
       executables: facts.executables,
-      ...definedFields({ findings: facts.warnings, installable: facts.installable }),
       ...known,
+      ...definedFields({
+        findings: findings.length > 0 ? [...findings, ...(facts.warnings ?? [])] : facts.warnings,
+        installable: facts.installable,
+      }),
     },
   };
 }

@@ -2,6 +2,7 @@
 
 import { backoff } from '../../../base/backoff.ts';
 import type { Clock } from '../../../base/clock.ts';
+import { isWaiting } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { OperationFacts } from '../../../protocol/facts.ts';
@@ -58,7 +59,7 @@ export class Preflights {
     this.#checks.set(key, check);
     const [oldest = key] = this.#checks.keys();
     if (this.#checks.size > RESULTS_KEPT) this.#checks.delete(oldest);
-    if (check.retryAt <= clock.now()) {
+    if (!isWaiting(check.retryAt, clock.now(), PREFLIGHT_RETRY_CAP)) {
       check.answerable = new Promise((resolve) => {
         const cancel = clock.at(clock.now() + ANSWER_WITHIN, resolve);
         work.start('preflight', () => this.#run(check, inputs).then(cancel).then(resolve));

@@ -1,7 +1,7 @@
 /** Readings that visit every collection, and so may outlast the request for them. */
 import type { MongoClient } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
-import { pause } from '../../../base/clock.ts';
+import { monotonicNow, pause } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 
 const WAIT: Millis = 2 * SECOND;
@@ -19,16 +19,17 @@ export function backgroundReading<T>(
 ): (client: MongoClient, clock: Clock) => Promise<T | null> {
   const readings = new WeakMap<MongoClient, Reading<T>>();
   const start = (client: MongoClient, clock: Clock): Reading<T> => {
-    const began = clock.now();
+    const began = monotonicNow(clock);
     const result = read(client).finally(() => {
-      reading.validUntil = clock.now() + REUSE_FACTOR * (clock.now() - began);
+      reading.validUntil = monotonicNow(clock) + REUSE_FACTOR * (monotonicNow(clock) - began);
     });
     const reading = { result, validUntil: Number.POSITIVE_INFINITY };
     return reading;
   };
   return (client, clock) => {
     const known = readings.get(client);
-    const reading = known !== undefined && clock.now() < known.validUntil ? known : start(client, clock);
+    const reading =
+      known !== undefined && monotonicNow(clock) < known.validUntil ? known : start(client, clock);
     readings.set(client, reading);
     return Promise.race([reading.result, pause(clock, WAIT).then(() => null)]);
   };

@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Document, MongoClient } from 'mongodb';
+import { isWaiting } from '../../../base/clock.ts';
 import type { Millis } from '../../../base/units.ts';
 import { codeOf } from '../../../driver/command.ts';
 import { LAG_CONFIRM, PeerLags } from '../../../driver/lag.ts';
@@ -392,7 +393,7 @@ export class Observer {
   async #logIn(seen: Observation): Promise<void> {
     const { clock } = this.#options;
     const config = this.#config;
-    if (!config || clock.now() < this.#loginAt) return;
+    if (!config || isWaiting(this.#loginAt, clock.now(), LOGIN_RETRY_CAP)) return;
     const round = this.#round;
     const watched = this.#connect(config, this.#usable(config));
     const { client } = watched;

@@ -179,7 +179,7 @@ export class StatusReader {
   async #pollFcv(seen: Observation, ask: Ask): Promise<void> {
     const now = this.#options.clock.now();
     const every = seen.fcv === seriesOf(seen.binaryVersion) ? FCV_EVERY : STATUS_CAP;
-    if (seen.fcv !== null && now - this.#fcvAt < every) return;
+    if (seen.fcv !== null && Math.abs(now - this.#fcvAt) < every) return;
     seen.fcv = await readFcv(ask);
     this.#fcvAt = now;
   }

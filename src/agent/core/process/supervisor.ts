@@ -4,6 +4,7 @@
  */
 
 import { backoff } from '../../../base/backoff.ts';
+import { isWaiting } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { EXIT_WATCHDOG } from '../../../model/kinds/watchdog.ts';
@@ -308,7 +309,8 @@ export class Supervisor {
     if (this.#ended?.nextStartAt === null) return;
     const due = this.#ended?.nextStartAt ?? 0;
     this.#cancelTimer();
-    if (due > clock.now()) this.#cancelTimer = clock.at(due, () => void this.converge());
+    if (isWaiting(due, clock.now(), RESTART_CAP))
+      this.#cancelTimer = clock.at(due, () => void this.converge());
     else await this.#start(plan);
   }
 

@@ -1,6 +1,8 @@
 /** Drives a member's backup methods towards its goal, runs its job queue, and collects their facts. */
+
 import { join } from 'node:path';
 import { MarkerWatch } from '../../../backup/storage/marker.ts';
+import { isWaiting } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { BackupFacts, BackupGoal, BackupJob } from '../../../protocol/backups.ts';
@@ -90,7 +92,7 @@ export class BackupSession implements Session {
         .run(config.replicaSet, this.signal)
         .catch((error: unknown) => this.#warn('cannot record a backup job', error));
     }
-    if (Date.now() >= this.#refreshDue) void this.#refresh();
+    if (!isWaiting(this.#refreshDue, Date.now(), REFRESH_INTERVAL)) void this.#refresh();
     this.#report();
     this.#timer = setTimeout(() => this.wake(), results.includes('imminent') ? IMMINENT_TICK : TICK).unref();
   }

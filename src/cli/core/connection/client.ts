@@ -7,7 +7,8 @@ import type { Plurals } from '../../../api/resources.ts';
 import { backoff } from '../../../base/backoff.ts';
 import { BelayError, hasCode, usage } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
-import { type Millis, SECOND } from '../../../base/units.ts';
+import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { isOutsideDates } from '../../../channel/serverIdentity.ts';
 import type { BelayObject } from '../../../model/index.ts';
 import { lookupFailure, probeLookup } from '../../../net/lookup.ts';
 import { sleep } from '../io.ts';
@@ -230,7 +231,9 @@ function unreachable(url: string, failure: unknown): BelayError {
       fix:
         cause?.code === 'ERR_TLS_CERT_ALTNAME_INVALID'
           ? `use a name in the certificate, or start the control planes with --tls-san ${new URL(url).hostname}`
-          : "copy control-plane-ca.pem from the control plane's data directory, and pass it with --ca-file or BELAY_CA_FILE",
+          : isOutsideDates(cause?.code)
+            ? `check this machine's clock, which shows ${formatMoment(Date.now())}; if it is right, renew the certificate`
+            : "copy control-plane-ca.pem from the control plane's data directory, and pass it with --ca-file or BELAY_CA_FILE",
       cause: failure,
     });
   }

@@ -113,7 +113,7 @@ async function disconnectedHostFindings(
     return blocker(
       'agent',
       `host ${name} is not connected`,
-      'start its agent on that host; under systemd, run: systemctl status belay-agent',
+      "start its agent on that host, and check that host's clock; under systemd, run: systemctl status belay-agent",
     );
   });
 }

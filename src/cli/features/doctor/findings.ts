@@ -8,6 +8,7 @@ import { formatDuration, formatList, HOUR, type Millis } from '../../../base/uni
 import { needsAttention, nextSteps, nextStepText, summarize } from '../../../model/display/summary.ts';
 import { manualUpdate } from '../../../model/kinds/patches.ts';
 import { AGENT_TOO_OLD } from '../../../protocol/agentVersion.ts';
+import { CLOCK_WRONG } from '../../../protocol/clocks.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { inLine } from '../../core/output.ts';
 import { actionNames, namesText, staleText, waiting } from '../maintenance/display.ts';
@@ -76,6 +77,7 @@ export function hostFindings({ items }: ApiList<ApiObject<'Host'>>): readonly Fi
   return [...Map.groupBy(warnings, ({ message }) => message).values()].map((same) => {
     const { code, message, fix } = same[0]!;
     if (isRefusal({ code })) return blocker('agent', message, fix);
+    if (code === CLOCK_WRONG) return blocker('clock', message, fix);
     const hosts = namesText(same.map(({ host }) => host));
     const about = code === 'StartupWarning' ? 'mongod' : 'host';
     return (code === 'PublicRoutes' ? blocker : warning)(about, `${hosts}: ${message}`, fix);

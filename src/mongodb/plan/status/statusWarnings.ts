@@ -3,6 +3,7 @@
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { manual } from '../../../model/remedies/remedy.ts';
 import { AGENT_TOO_OLD, tooOldAgent } from '../../../protocol/agentVersion.ts';
+import { CLOCK_WRONG } from '../../../protocol/clocks.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/mode.ts';
 import { migrationProblems, shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
@@ -38,6 +39,7 @@ export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state, observed, all } = input;
   return [
     ...refusedAgents(all),
+    ...machineProblems(all),
     ...slowCauses(input),
     ...limitWarnings(input),
     ...initialSyncProblems(input),
@@ -73,6 +75,15 @@ function refusedAgents(all: readonly MemberView[]): readonly ProblemDraft[] {
     const { message, fix } = tooOldAgent(host, version);
     return { ...problem(AGENT_TOO_OLD, message, manual(fix)), subject: host };
   });
+}
+
+function machineProblems(all: readonly MemberView[]): readonly ProblemDraft[] {
+  const findings = all.flatMap(({ member, observed }) =>
+    (observed?.hostFindings ?? []).map((finding) => ({ ...finding, subject: member.host ?? member.name })),
+  );
+  return [...new Map(findings.map((finding) => [finding.message, finding])).values()].map(
+    ({ message, fix, subject }) => ({ ...problem(CLOCK_WRONG, message, manual(fix)), subject }),
+  );
 }
 
 function sharedHosts({ state, desired }: Cluster): string[] {

@@ -5,6 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import { isWaiting } from '../../../base/clock.ts';
 import { equalValues } from '../../../base/equal.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { Engine } from '../../../engine/engine.ts';
@@ -121,7 +122,7 @@ export class IncidentRecorder implements Reconciler {
       stored: null,
     };
     const watch = this.#watch;
-    if (clock.now() >= watch.sweepAt) await this.#sweep(watch);
+    if (!isWaiting(watch.sweepAt, clock.now(), SWEEP_EVERY)) await this.#sweep(watch);
     const { alerts: known, ids } = watch.stored ?? (await this.#load());
     // The outcome of a failed write is unknown.
     watch.stored = null;

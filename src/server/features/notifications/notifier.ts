@@ -119,6 +119,8 @@ export class Notifier implements Reconciler {
       if (state !== null) await store.commit({ fence, state: { uid, version: state.version, value: null } });
       return null;
     }
+    // After the clock was put back, the tracker's times would delay the alerts.
+    if ((this.#owned.get(uid)?.sweepAt ?? 0) > clock.now() + 2 * SWEEP_EVERY) this.#owned.delete(uid);
     const owned = this.#owned.get(uid) ?? {
       destination,
       limits: limitsOf(destination.spec.thresholds),
@@ -155,7 +157,7 @@ export class Notifier implements Reconciler {
     const alerts = await withoutAcknowledgedReminders(store, transitions.alerts);
     outbox = withTransitions(outbox, { ...transitions, alerts }, now, grouped);
     if (alerts.length > 0) owned.queuedAt = now;
-    const dueAt = sendTime(outbox, generation);
+    const dueAt = sendTime(outbox, generation, now);
     // In a backlog, each delivery makes room for a new alert, so waiting would slow every request.
     const mayWait = outbox.sending === null && outbox.queue.length <= ALERTS_PER_NOTIFICATION;
     const linkedAt = mayWait ? (owned.queuedAt ?? 0) + LINK_WAIT : 0;

@@ -109,9 +109,10 @@ const rejectedWithout = ({ rejected = [] }: Outbox, alerts: readonly Alert[]): r
   rejected.filter(({ alert }) => !alerts.some(({ key }) => key === alert.key));
 
 /** Infinite if there is nothing to send. */
-export function sendTime(outbox: Outbox, generation: number): Millis {
-  if (queuedIn(outbox) > 0)
-    return outbox.failure !== null && outbox.failure.generation !== generation ? 0 : outbox.sendAt;
+export function sendTime(outbox: Outbox, generation: number, now = outbox.sendAt): Millis {
+  const wasClockPutBack = outbox.sendAt - now > MAX_RETRY + MAX_RETRY_AFTER;
+  const hasNewSpec = outbox.failure !== null && outbox.failure.generation !== generation;
+  if (queuedIn(outbox) > 0) return wasClockPutBack || hasNewSpec ? 0 : outbox.sendAt;
   const rejected = nextRejected(outbox, generation);
   return rejected ? retryTime(rejected, generation) : Number.POSITIVE_INFINITY;
 }

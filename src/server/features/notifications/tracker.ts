@@ -206,7 +206,7 @@ export class Tracker {
       }
       // A stored status may be stale, so even an old problem must be seen for a while.
       const seenAt = Math.min(now + Math.min(after, FIRE_AFTER), ...pending(finding));
-      const dueAt = Math.max(since + after, seenAt);
+      const dueAt = Math.max(Math.min(since, now) + after, seenAt);
       const fresh = { finding, startedAt: known?.startedAt ?? Math.min(since, now), dueAt };
       if (after === 0) this.#latched.set(`${key}/${cause}`, { key, timed: fresh });
       return fresh;

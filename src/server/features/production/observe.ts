@@ -20,6 +20,7 @@ import type { Desired } from '../../../mongodb/plan/core/types.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import { SMALL } from '../../../mongodb/plan/status/memory.ts';
+import { offsetBetween } from '../../../protocol/clocks.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { batches } from '../metrics/exposition.ts';
@@ -131,8 +132,7 @@ async function observeHost(
     return { ...host, facts: null, clockOffset: null, refusedVersion: agents.refusedVersion?.(name) };
   const sent = clock.now();
   const clockOffset = await new AgentMonitor(agents).ask(name, { kind: 'clock' }).then(
-    // The agent read its clock at some time between the request and the reply.
-    (time) => (time < sent ? time - sent : Math.max(0, time - clock.now())),
+    (time) => offsetBetween(time, sent, clock.now()),
     () => null,
   );
   return { ...host, facts: report.facts, clockOffset };

@@ -58,6 +58,7 @@ export function view(deps: ApiDeps, object: StoredObject): ApiObject {
       deps.membersOn(name),
       held,
       deps.agents.refusedVersion?.(name),
+      deps.agents.findings?.(name),
     );
   }
   return isKind(object, 'Topology') ? presentTopology(object, deps.clock.now()) : presentObject(object);

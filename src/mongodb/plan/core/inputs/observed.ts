@@ -5,7 +5,13 @@ import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { Capabilities } from '../../../../model/kinds/platforms.ts';
 import type { BuildCatalog } from '../../../../model/mongodb/buildCatalog.ts';
 import type { CollationUse } from '../../../../model/mongodb/collation.ts';
-import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../../../../protocol/facts.ts';
+import type {
+  HostFacts,
+  HostWarning,
+  MemberFacts,
+  OperationFacts,
+  ServiceFacts,
+} from '../../../../protocol/facts.ts';
 import type { PreservedFiles } from '../../../../protocol/integrity.ts';
 import type { CaInfo } from '../../../../protocol/trust.ts';
 import type { ObservedDrain } from '../../changes/shardRemoval/types.ts';
@@ -32,6 +38,8 @@ export interface ObservedMember {
   readonly connected: boolean;
   /** The version of the host's agent, if the agent runs and is refused as too old. */
   readonly refusedAgent?: string;
+  /** What the channel has found wrong with the member's machine. */
+  readonly hostFindings?: readonly HostWarning[];
 }
 
 /** One observation of a cluster and its environment. */

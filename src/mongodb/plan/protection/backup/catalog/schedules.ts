@@ -1,5 +1,6 @@
 /** Creates Backup objects: for schedules, and as the base for the oplog or after a restore. */
 
+import { isWaiting } from '../../../../../base/clock.ts';
 import { hash } from '../../../../../base/rng.ts';
 import { CLOCK_TOLERANCE } from '../../../../../base/uncertainTimes.ts';
 import { DAY, formatMoment, HOUR, type Millis } from '../../../../../base/units.ts';
@@ -237,7 +238,7 @@ function needsReplacement(input: PlannerInput): boolean {
 
 export const isRenewalDue = (input: PlannerInput): boolean =>
   (renewalReason(input) !== null || hasDamagedSnapshot(input) || needsReplacement(input)) &&
-  input.now >= nextRenewal(input);
+  !isWaiting(nextRenewal(input), input.now, MAX_DELAY);
 
 export function withRenewal(state: State, now: Millis, copy?: string): State {
   const { renewal } = baseRecordsOf(state, copy);
