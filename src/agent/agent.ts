@@ -29,6 +29,7 @@ import { ControlPlaneLink, type LinkOptions } from './core/host/controlPlaneLink
 import { readHostFacts } from './core/host/hostFacts.ts';
 import type { Membership } from './core/host/identity.ts';
 import { Inventory } from './core/host/inventory.ts';
+import { Machine } from './core/host/machine.ts';
 import { listPreserved, prepareVolumeDeletion } from './core/host/preserved.ts';
 import { productionFacts, productionWarnings } from './core/host/productionNotes.ts';
 import { type ProgramOptions, Programs } from './core/host/programs.ts';
@@ -131,6 +132,8 @@ class Agent implements LocalAgent {
   readonly #inventory: Inventory;
   readonly #programs: Programs;
   readonly #link: ControlPlaneLink;
+  /** Absent in a pod or runtime, of which its platform runs only one. */
+  readonly #machine: Machine | undefined;
   readonly #operations: Operations;
   readonly #routes: Routes;
   readonly #members = new Map<string, Member>();
@@ -165,7 +168,9 @@ class Agent implements LocalAgent {
       read: () => this.#readHost(),
       refresh: () => this.#refreshHost(),
     });
+    this.#machine = isDedicatedHost(options.name) ? undefined : this.#openMachine();
     this.#link = new ControlPlaneLink(options, {
+      machine: this.#machine,
       layout: this.#layout,
       clock: this.#clock,
       signal,
@@ -221,6 +226,24 @@ class Agent implements LocalAgent {
     });
   }
 
+  #openMachine(): Machine {
+    const members = (): readonly Member[] => [...this.#members.values()];
+    return new Machine({
+      layout: this.#layout,
+      clock: this.#clock,
+      log: this.#log,
+      address: () => this.#inventory.services()[0]?.address ?? this.#options.address,
+      readMembers: () => members().map((member) => member.newestData()),
+      marked: () => {
+        for (const member of members()) member.reload(true);
+        this.#link.connection?.reconnect();
+      },
+      confirmed: () => {
+        for (const member of members()) member.features.backups.databaseChanged();
+      },
+    });
+  }
+
   async open(): Promise<void> {
     this.#work.signal.addEventListener('abort', this.#starvation.watch());
     for (const { id } of this.#inventory.services()) this.#openMember(id);
@@ -236,6 +259,7 @@ class Agent implements LocalAgent {
     this.#link.reset(membership);
     await this.#readHost();
     await this.#firstLooks();
+    await this.#machine?.read();
     if (!this.#work.signal.aborted) this.#link.connect(membership);
   }
 
@@ -341,6 +365,7 @@ class Agent implements LocalAgent {
       abilities: this.#abilities,
       bindIp: this.#options.bindIp ?? null,
       ownsNetwork: isDedicatedHost(this.#options.name),
+      machine: this.#machine,
       sizedMember: this.#options.sizedMember,
       beforeStart: () => this.#routes.filterMemberPorts(),
       starved: () => this.#starvation.isStarved,
@@ -390,6 +415,7 @@ class Agent implements LocalAgent {
           this.#log.warn('housekeeping', { error: asBelayError(failure).message });
         }
       }
+      this.#machine?.look();
       this.#refreshHost();
       void this.#routes.refresh();
       this.#programs.probe();
@@ -474,6 +500,7 @@ class Agent implements LocalAgent {
   async close(reason: StopReason = 'agent'): Promise<void> {
     const { installer, backupInstallers = {} } = this.#options;
     this.#isStopping = true;
+    await this.#machine?.read();
     await this.#stopMembers(reason);
     this.#cancelTick();
     this.#link.disconnect();

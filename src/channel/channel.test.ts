@@ -14,10 +14,20 @@ import {
 } from '../../test/support/channel/rig.ts';
 import { BelayError } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
+import { HOUR } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
+import { systemClock } from '../engine/systemClock.ts';
 import type { MemberCommand, MemberGoalConfig } from '../protocol/goalConfig.ts';
+import type { DuplicateMark, MachineFacts } from '../protocol/machines.ts';
 import type { AgentChange } from './agents.ts';
-import { CLOSE, PING_GROUPS, PING_INTERVAL, PROTOCOL_VERSION, REFUSAL_LIFETIME } from './limits.ts';
+import {
+  CLOSE,
+  PING_GROUPS,
+  PING_INTERVAL,
+  PROTOCOL_VERSION,
+  REFUSAL_LIFETIME,
+  RIVAL_TIMEOUT,
+} from './limits.ts';
 
 const FENCE: Fence = { lease: 'p0', epoch: 1 };
 let ca: TestCa;
@@ -260,7 +270,7 @@ test('operations and services are asked of the agent and its changes wake the li
   );
 });
 
-test('an agent comes back by itself, tells all again, and only the newest connection of a host counts', async () => {
+test('an agent comes back by itself, and tells all again', async () => {
   const first = await plane();
   const port = Number(new URL(first.url).port);
   const host = await agent('host-a', [first.url], { random: () => 0 });
@@ -270,14 +280,85 @@ test('an agent comes back by itself, tells all again, and only the newest connec
   const second = await plane({ port });
   await connected(second, 'host-a');
   expect(second.agents.member({ host: 'host-a', serviceId: 's1' })?.facts).toMatchObject(memberFacts('s1'));
+});
 
-  const intruder = await agent('host-a', [second.url]);
-  intruder.members.set('s2', { clusterUid: 'u', facts: memberFacts('s2') });
-  await vi.waitFor(() => expect(second.agents.member({ host: 'host-a', serviceId: 's2' })).not.toBeNull(), {
-    timeout: 20_000,
+/** An agent with one member, which is named like its machine. */
+async function machineAgent(url: string, name: string, lastWriteAt: number, isHung = false) {
+  const marks: DuplicateMark[] = [];
+  const facts = (): MachineFacts => ({
+    ...{ session: name, hostname: name, addresses: [], epoch: 0, lastWriteAt, hasAddress: false },
+    ...{ machineUptime: 0, agentUptime: 0, markFile: 'mark' },
+    ...(marks[0] && { lostTo: marks[0].lostTo }),
   });
-  expect(second.agents.member({ host: 'host-a', serviceId: 's1' })).toBeNull();
-  expect(second.agents.host('host-a')?.connected).toBe(true);
+  const read = (): Promise<MachineFacts> => (isHung ? new Promise(() => {}) : Promise.resolve(facts()));
+  const machine = { session: name, facts, read, admitted() {}, markDuplicate: marks.push.bind(marks) };
+  const started = await agent('host-a', [url], { machine });
+  started.report({ clusterUid: 'u', facts: memberFacts(name) });
+  return { ...started, marks };
+}
+
+test.each([
+  ['original', 'copy'],
+  ['copy', 'original'],
+] as const)(
+  'the machine with the newer data is the host, if the %s connects before the %s',
+  async (...order) => {
+    const control = await plane();
+    const reported = new Set<string>();
+    const start = (name: string) => machineAgent(control.url, name, name === 'original' ? 2000 : 1000);
+    const first = await start(order[0]);
+    await connected(control, 'host-a');
+    control.agents.onChange((change) => {
+      if (change.kind === 'member' && control.agents.host('host-a')?.connected && control.agents.member(change)) reported.add(change.serviceId);
+    });
+    const second = await start(order[1]);
+    const [original, copy] = order[0] === 'original' ? [first, second] : [second, first];
+    await vi.waitFor(() => expect(copy.marks).toHaveLength(1), { timeout: 20_000 });
+    expect([original.marks, [...reported]]).toEqual([[], ['original']]);
+    expect(control.agents.findings('host-a')[0]?.message).toMatch(
+      /uses machine original.*machine copy are stopped/,
+    );
+
+    original.connection.close();
+    await connected(control, 'host-a', false);
+    const turnedAway = new Promise((resolve) => control.agents.onChange(resolve));
+    copy.connection.reconnect();
+    await turnedAway;
+    expect(control.agents.host('host-a')?.connected).toBe(false);
+  },
+);
+
+test('the next agent replaces a connection that does not answer, and its reports until then are not lost', async () => {
+  const clock = manualClock();
+  const control = await plane({ clock });
+  const dead = await machineAgent(control.url, 'before', 2000, true);
+  await connected(control, 'host-a');
+  const next = await machineAgent(control.url, 'after', 1000);
+  await vi.waitFor(() => expect(next.connection.connected()).toHaveLength(1), { timeout: 20_000 });
+  next.report({ clusterUid: 'u', facts: memberFacts('later') });
+  await vi.waitFor(
+    () => {
+      clock.advance(RIVAL_TIMEOUT / 4);
+      expect(control.agents.member({ host: 'host-a', serviceId: 'later' })).not.toBeNull();
+    },
+    { timeout: 20_000 },
+  );
+  expect([dead.marks, next.marks]).toEqual([[], []]);
+  expect(control.agents.findings('host-a').map(({ code }) => code)).not.toContain('DuplicateHost');
+});
+
+test('a wrong clock of a host is named until it is corrected', async () => {
+  const clock = manualClock(Date.now() + 3 * HOUR);
+  const control = await plane({ clock });
+  let offset = 0;
+  await agent('host-a', [control.url], { clock: { ...systemClock, now: () => Date.now() + offset } });
+  const messages = () => control.agents.findings('host-a').map(({ message }) => message);
+  await vi.waitFor(() =>
+    expect(messages()).toEqual(["the clock of host host-a is 3 h behind the control plane's"]),
+  );
+  offset = 3 * HOUR;
+  clock.advance(PING_INTERVAL);
+  await vi.waitFor(() => expect(messages()).toEqual([]));
 });
 
 test('a host that misses two pings is not connected; one that answers stays', async () => {

@@ -12,6 +12,8 @@ export interface AgentConnection {
   hostChanged(): void;
   operationChanged(id: string, clusterUid: string | null, facts: OperationFacts): void;
   connected(): readonly string[];
+  /** Sends each control plane a new hello. */
+  reconnect(): void;
   /** Requests a certificate from each control plane until one succeeds. */
   renew(csrPem: string): Promise<RenewedIdentity>;
   close(): void;
@@ -19,7 +21,9 @@ export interface AgentConnection {
 
 /** Connects, and reconnects indefinitely in the background. */
 export function connectAgent(options: ConnectOptions): AgentConnection {
-  const session = `${process.pid}-${Math.trunc((options.random ?? Math.random)() * 2 ** 48).toString(36)}`;
+  const session =
+    options.machine?.session ??
+    `${process.pid}-${Math.trunc((options.random ?? Math.random)() * 2 ** 48).toString(36)}`;
   const links = options.urls.map((url) => new ControlPlaneLink(url, session, options));
   for (const link of links) link.open();
   const each = (call: (link: ControlPlaneLink) => void): void => {
@@ -31,6 +35,7 @@ export function connectAgent(options: ConnectOptions): AgentConnection {
     operationChanged: (id, clusterUid, facts) =>
       each((link) => link.send({ t: 'operation', id, clusterUid, facts })),
     connected: () => links.filter((link) => link.ready).map((link) => link.url),
+    reconnect: () => each((link) => link.reconnect()),
     renew: (csrPem) => renewWithAny(links, csrPem),
     close: () => each((link) => link.close()),
   };

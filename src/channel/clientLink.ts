@@ -8,6 +8,7 @@ import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import { lookupFailure, sharedLookup } from '../net/lookup.ts';
 import { CORRECT_CLOCK } from '../protocol/clocks.ts';
+import type { MachineFacts } from '../protocol/machines.ts';
 import { object, text } from '../protocol/schema.ts';
 import type { AgentIdentity, ConnectOptions } from './clientOptions.ts';
 import {
@@ -52,6 +53,8 @@ export class ControlPlaneLink {
   /** The causes of failed connections that were logged since the last successful one. */
   readonly #loggedFailures = new Set<string>();
   #welcomed = false;
+  /** The machine's facts in the last hello. */
+  #presented: MachineFacts | undefined;
   #flushing = false;
   /** The timeline of the last mark that this control plane has sent. */
   #timeline = 0;
@@ -114,6 +117,14 @@ export class ControlPlaneLink {
     return decode(object({ certificatePem: text, caPem: text }), answer, 'renew');
   }
 
+  reconnect(): void {
+    if (this.ready) this.#ws?.terminate();
+    else if (this.#ws?.readyState === WebSocket.CLOSED) {
+      this.#cancelReconnect();
+      this.open();
+    }
+  }
+
   close(): void {
     this.#closed = true;
     this.#reset();
@@ -125,7 +136,8 @@ export class ControlPlaneLink {
   // ── connection ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   #greet(): void {
-    const { state, fences } = this.#options;
+    const { state, fences, machine } = this.#options;
+    this.#presented = machine?.facts();
     this.#dirty.clear();
     this.#hostDirty = false;
     this.ready = true;
@@ -133,6 +145,7 @@ export class ControlPlaneLink {
       t: 'hello',
       v: PROTOCOL_VERSION,
       session: this.#session,
+      ...(this.#presented && { machine: this.#presented }),
       host: state.host(),
       members: state.members(),
       ...(fences.mark !== null && { mark: fences.mark }),
@@ -228,8 +241,10 @@ export class ControlPlaneLink {
         this.#welcomed = true;
         this.#loggedFailures.clear();
         this.#options.log.info('connected', { url: this.url, controlPlane: message.controlPlane });
+        if (this.#presented) this.#options.machine?.admitted(this.#presented);
         this.#options.onConnected?.(this.url);
-      } else this.#requests?.take(message);
+      } else if (message.t === 'duplicate') this.#options.machine?.markDuplicate(message.mark);
+      else this.#requests?.take(message);
     } catch (failure) {
       this.#options.log.warn('control plane message refused', { error: asBelayError(failure).message });
       this.#ws?.close(CLOSE.protocol, 'invalid message');
@@ -299,6 +314,8 @@ export class ControlPlaneLink {
         return handlers.certificateFile?.(ask.path);
       case 'expectReleases':
         return handlers.expectReleases?.(ask.versions);
+      case 'machine':
+        return this.#options.machine?.read();
       case 'services':
         return handlers.services();
       case 'renewIdentity':

@@ -11,6 +11,7 @@ import type {
   MemberCommand,
   MemberGoalConfig,
 } from '../protocol/goalConfig.ts';
+import type { DuplicateMark, MachineFacts } from '../protocol/machines.ts';
 import type { MonitorQuery, MonitorResult } from '../protocol/monitor.ts';
 import type { StorageCommand, StorageResult } from '../protocol/storageCommands.ts';
 import type { TunnelReply, TunnelRequest } from '../protocol/tunnel.ts';
@@ -70,6 +71,18 @@ export interface AgentIdentity {
   readonly caPem: string;
 }
 
+/** The agent's part in the choice between two machines with one identity. */
+export interface AgentMachine {
+  readonly session: string;
+  /** What is known now. */
+  facts(): MachineFacts;
+  /** Reads the members' last writes first. */
+  read(): Promise<MachineFacts>;
+  /** A control plane has admitted the machine that had these facts. */
+  admitted(facts: MachineFacts): void;
+  markDuplicate(mark: DuplicateMark): void;
+}
+
 export interface ConnectOptions {
   /** Base URLs of all control planes, such as `https://control:8443`. */
   readonly urls: readonly string[];
@@ -77,6 +90,8 @@ export interface ConnectOptions {
   readonly identity: () => AgentIdentity;
   readonly handlers: AgentHandlers;
   readonly state: AgentState;
+  /** Without it, the agent is never taken for a duplicate. */
+  readonly machine?: AgentMachine;
   readonly fences: FenceGate;
   readonly clock: Clock;
   readonly log: Log;

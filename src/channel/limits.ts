@@ -25,10 +25,12 @@ export const PING_GROUPS = 15;
 /** Initial reconnect backoff. */
 export const RECONNECT_FIRST: Millis = 200;
 export const RECONNECT_CAP: Millis = 5 * SECOND;
-/** Backoff after another agent took over the host name, to limit flapping. */
+/** Backoff after the control plane has chosen another agent of the host, or has refused this one. */
 export const REPLACED_WAIT: Millis = 30 * SECOND;
 /** How long a refused agent may stay away before its host counts as absent. It tries again after `REPLACED_WAIT`. */
 export const REFUSAL_LIFETIME: Millis = 4 * REPLACED_WAIT;
+/** When a second connection of a host arrives, the first counts as dead unless it answers within this time. */
+export const RIVAL_TIMEOUT: Millis = 8 * SECOND;
 /** A connection that has not said hello by then is closed. */
 export const HELLO_TIMEOUT: Millis = 10 * SECOND;
 /** Requests in flight per host. */

@@ -21,6 +21,7 @@ import {
   memberGoalConfig,
 } from '../protocol/goalConfig.ts';
 import { hostOperation } from '../protocol/hostOperation.ts';
+import { duplicateMark, machineFacts } from '../protocol/machines.ts';
 import { monitorQuery } from '../protocol/monitor.ts';
 import { preconditionFields } from '../protocol/precondition.ts';
 import { list, number, object, opaque, text, type UnionOf, union } from '../protocol/schema.ts';
@@ -57,6 +58,7 @@ const agentMessages = {
     mark: text.exactOptional(),
     /** Changes with every start of the agent's process. */
     session: text,
+    machine: machineFacts.exactOptional(),
     host: opaque<HostFacts>(),
     members: list(opaque<MemberItem>()),
   },
@@ -72,7 +74,11 @@ export type AgentMessage = (UnionOf<typeof agentMessages, 't'> | RequestMessage)
 };
 export type Hello = Extract<AgentMessage, { readonly t: 'hello' }>;
 
-const serverMessages = { welcome: { v: number, controlPlane: text } };
+const serverMessages = {
+  welcome: { v: number, controlPlane: text },
+  /** Another machine is the host. Sent only to an agent whose hello has `machine`. */
+  duplicate: { mark: duplicateMark },
+};
 export type ServerMessage = UnionOf<typeof serverMessages, 't'> | RequestMessage;
 
 /** Compiled, because every message of every agent passes through it. */
@@ -106,6 +112,7 @@ const ask = union('method', {
   inspectExternal: { request: inspectRequest },
   runExternal: { request: externalCommand, timeoutMillis: number, fence },
   services: {},
+  machine: {},
   certificateFile: { path: text },
   expectReleases: { versions: list(text, 100) },
   monitor: { query: monitorQuery },

@@ -13,9 +13,18 @@ import type { Millis } from '../base/units.ts';
 import { tooOldAgent } from '../protocol/agentVersion.ts';
 import { externalMemberFacts } from '../protocol/external.ts';
 import type { HostWarning } from '../protocol/facts.ts';
+import {
+  type Claim,
+  chooseMachine,
+  describeMachine,
+  duplicateFinding,
+  machineId,
+} from '../protocol/machines.ts';
 import { list, secretText } from '../protocol/schema.ts';
 import { TUNNEL_POLL, tunnelReply } from '../protocol/tunnel.ts';
 import type { AgentChange, Agents, HostReport, MemberRef, MemberReport } from './agents.ts';
+import { isDedicatedHost } from './dedicatedHosts.ts';
+import { Duplicates } from './duplicates.ts';
 import {
   readMemberFacts,
   readOperationFacts,
@@ -84,6 +93,7 @@ export class AgentServer implements Agents {
   readonly #entries = new Map<string, HostEntry<AgentLink>>();
   readonly #links = new Map<AgentLink, Authenticated>();
   readonly #refusals = new Map<string, { readonly version: string; readonly cancelExpiry: () => void }>();
+  readonly #duplicates: Duplicates;
   readonly #listeners = new Set<(change: AgentChange) => void>();
   readonly #detach: (() => void)[] = [];
   #hosts: readonly HostReport[] | null = null;
@@ -92,6 +102,7 @@ export class AgentServer implements Agents {
 
   constructor(options: AgentServerOptions) {
     this.#options = options;
+    this.#duplicates = new Duplicates(options.clock, (host) => this.#hostChanged(host));
     let group = 0;
     this.#stopPings = repeat(options.clock, PING_INTERVAL / PING_GROUPS, () => {
       group = (group + 1) % PING_GROUPS;
@@ -131,7 +142,10 @@ export class AgentServer implements Agents {
   }
 
   findings(host: string): readonly HostWarning[] {
-    return [this.#entries.get(host)?.clockFinding].filter((finding) => finding !== undefined);
+    const entry = this.#entries.get(host);
+    const kept = entry?.link ? entry.claim : null;
+    const duplicates = this.#duplicates.of(host).map((other) => duplicateFinding(host, kept, other));
+    return entry?.clockFinding ? [...duplicates, entry.clockFinding] : duplicates;
   }
 
   member(ref: MemberRef): MemberReport | null {
@@ -285,7 +299,11 @@ export class AgentServer implements Agents {
       clock,
       log,
       controlPlane: name,
-      hello: (state) => this.#join(host, link, state),
+      hello: (state) =>
+        void this.#arrive(host, link, state).catch((failure: unknown) => {
+          log.warn('agent refused', { host, error: asBelayError(failure).message });
+          link.end(CLOSE.shutdown, 'the hello could not be handled');
+        }),
       refused: (version) => this.#refuse(host, version),
       entry: () => this.#current(host, link),
       changed: (changes) => this.#emit(changes),
@@ -321,8 +339,49 @@ export class AgentServer implements Agents {
     this.#refusals.delete(host);
   }
 
-  /** A host's newest connection replaces the previous one. */
-  #join(host: string, link: AgentLink, state: FullState): readonly AgentChange[] {
+  /** Asks the host's connected agent first, if there is one. No report of the new connection counts until then. */
+  async #arrive(host: string, link: AgentLink, state: FullState): Promise<void> {
+    const entry = this.#entries.get(host);
+    const older = entry?.link ?? null;
+    // The platform runs one pod or runtime of a name, and each start of one revokes the earlier key.
+    const connected = entry && older && !isDedicatedHost(host) ? await older.claimNow(entry.claim) : null;
+    if (link.hasEnded) return;
+    const current = this.#entries.get(host)?.link ?? null;
+    if (current !== older) return this.#arrive(host, link, state);
+    const { claim } = state;
+    const choice = chooseMachine(claim, connected, this.#duplicates.of(host));
+    if (choice.kind === 'admit') return this.#join(host, link, state);
+    if (choice.kind === 'refuse' || older === null || connected === null)
+      return this.#turnAway(host, link, claim);
+    if (choice.kept === 'connected') return this.#turnAway(host, link, claim, connected);
+    this.#turnAway(host, older, connected, claim);
+    this.#join(host, link, state);
+  }
+
+  /** With `kept`, the machine stops its members. */
+  #turnAway(host: string, link: AgentLink, claim: Claim, kept?: Claim): void {
+    const isKnown = this.#duplicates.of(host).some((other) => machineId(other) === machineId(claim));
+    const mark = kept && {
+      lostTo: machineId(kept),
+      message: `this machine is a duplicate of host ${host}; Belay uses ${describeMachine(kept)}`,
+    };
+    if (!isKnown)
+      this.#options.log.warn('a second agent has the identity of a host', {
+        host,
+        ignored: describeMachine(claim),
+      });
+    if (!('hasSuccessor' in claim))
+      this.#duplicates.note(host, { ...claim, ...(mark && { lostTo: mark.lostTo }) });
+    link.turnAway(mark);
+    this.#hostChanged(host);
+  }
+
+  #hostChanged(host: string): void {
+    this.#emit([{ kind: 'host', host }, ...(this.#entries.get(host)?.memberChanges() ?? [])]);
+  }
+
+  #join(host: string, link: AgentLink, state: FullState): void {
+    this.#duplicates.drop(host, state.claim);
     this.#dropRefusal(host);
     if (state.mark !== undefined) this.#options.marks?.check(host, state.mark);
     let entry = this.#entries.get(host);
@@ -332,11 +391,9 @@ export class AgentServer implements Agents {
       this.#hosts = null;
     }
     const older = entry.link;
-    const other = older !== null && entry.session !== state.session;
-    if (other) this.#options.log.warn('a second agent took over a host', { host });
     const changes = entry.hello(state, link, this.#options.clock.now());
     older?.end(CLOSE.replaced, 'replaced by a newer connection');
-    return changes;
+    link.welcome(changes);
   }
 
   #current(host: string, link: AgentLink): HostEntry<AgentLink> | null {
@@ -381,6 +438,7 @@ export class AgentServer implements Agents {
   async close(): Promise<void> {
     this.#closed = true;
     this.#stopPings();
+    this.#duplicates.clear();
     for (const host of this.#refusals.keys()) this.#dropRefusal(host);
     for (const detach of this.#detach) detach();
     for (const link of this.#links.keys()) link.end(CLOSE.shutdown, 'control plane shutting down');

@@ -8,10 +8,19 @@ import { hash } from '../base/rng.ts';
 import type { Millis } from '../base/units.ts';
 import { isAgentTooOld, OLDEST_AGENT } from '../protocol/agentVersion.ts';
 import { offsetBetween } from '../protocol/clocks.ts';
+import { type Claim, type DuplicateMark, machineFacts } from '../protocol/machines.ts';
 import { object, text } from '../protocol/schema.ts';
 import type { AgentChange } from './agents.ts';
 import { readOperationFacts } from './facts.ts';
-import { CLOSE, PING_GROUPS, PINGS_MISSED, PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from './limits.ts';
+import {
+  CLOSE,
+  MAX_REQUESTS,
+  PING_GROUPS,
+  PINGS_MISSED,
+  PREVIOUS_PROTOCOL_VERSION,
+  PROTOCOL_VERSION,
+  RIVAL_TIMEOUT,
+} from './limits.ts';
 import {
   type AgentMessage,
   decodeMessage,
@@ -29,8 +38,8 @@ export interface LinkOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly controlPlane: string;
-  /** Called on the first message; this becomes the host's active connection. */
-  readonly hello: (state: FullState) => readonly AgentChange[];
+  /** Called on the first message. It leads to `welcome`, `turnAway` or `end`. */
+  readonly hello: (state: FullState) => void;
   /** Called in place of `hello` if the agent is too old. */
   readonly refused: (agentVersion: string) => void;
   /** Null once a newer connection has replaced this one. */
@@ -50,6 +59,8 @@ export class AgentLink {
   /** When the first of the unanswered pings was sent, on the monotonic clock. */
   #pingedAt: Millis = 0;
   #greeted = false;
+  /** The messages between the hello and the welcome. */
+  #held: AgentMessage[] | null = null;
   #ended = false;
   #cancelHello: () => void = () => {};
 
@@ -80,6 +91,38 @@ export class AgentLink {
     if (this.#uptimeOffset === undefined) return this.#requests.ask(method, params, options);
     const expiresAt = monotonicNow(this.#options.clock) + this.#uptimeOffset + options.timeoutMillis;
     return this.#requests.ask(method, params, { ...options, expiresAt });
+  }
+
+  get hasEnded(): boolean {
+    return this.#ended;
+  }
+
+  /** The agent's current claim, or null if it does not answer. An agent of 0.8.0 answers with an error. */
+  async claimNow({ session }: Claim): Promise<Claim | null> {
+    try {
+      const reply = await this.ask('machine', {}, { timeoutMillis: RIVAL_TIMEOUT, unanswered: 'later' });
+      return decode(machineFacts, reply, 'result');
+    } catch (failure) {
+      return this.#ended || asBelayError(failure).code === 'NoAnswer' ? null : { session };
+    }
+  }
+
+  /** Called when this has become the host's active connection. */
+  welcome(changes: readonly AgentChange[]): void {
+    const { host, controlPlane, changed, log } = this.#options;
+    this.#send({ t: 'welcome', v: PROTOCOL_VERSION, controlPlane });
+    log.debug('agent connected', { host });
+    const held = this.#held ?? [];
+    this.#held = null;
+    changed(changes);
+    for (const message of held) this.#guarded(() => this.#handle(message));
+    this.ping();
+  }
+
+  /** Ends the connection of a machine that is not the host. With a mark, its agent stops its members. */
+  turnAway(mark?: DuplicateMark): void {
+    if (mark !== undefined) this.#send({ t: 'duplicate', mark });
+    this.end(CLOSE.replaced, 'another agent has the identity of this host');
   }
 
   /** Disconnects after `PINGS_MISSED` unanswered pings. */
@@ -115,10 +158,21 @@ export class AgentLink {
   }
 
   #receive(data: string): void {
-    if (this.#ended) return;
     this.#alive();
+    this.#guarded(() => {
+      const message = decodeMessage(data) as AgentMessage;
+      if (typeof message.uptime === 'number')
+        this.#uptimeOffset = message.uptime - monotonicNow(this.#options.clock);
+      if (this.#held === null) this.#handle(message);
+      else if (this.#held.push(message) > MAX_REQUESTS * 8)
+        throw protocolError('too many messages before the welcome');
+    });
+  }
+
+  #guarded(handle: () => void): void {
+    if (this.#ended) return;
     try {
-      this.#handle(decodeMessage(data) as AgentMessage);
+      handle();
     } catch (failure) {
       const { message } = asBelayError(failure);
       this.#options.log.warn('agent message refused', { host: this.#options.host, error: message });
@@ -127,8 +181,6 @@ export class AgentLink {
   }
 
   #handle(message: AgentMessage): void {
-    if (typeof message.uptime === 'number')
-      this.#uptimeOffset = message.uptime - monotonicNow(this.#options.clock);
     if (message.t === 'hello') this.#greet(message);
     else if (!this.#greeted) throw protocolError('the first message is not a hello');
     else if (message.t === 'report') this.#options.changed(this.#options.entry()?.change(message) ?? []);
@@ -143,7 +195,7 @@ export class AgentLink {
   }
 
   #greet(message: Hello): void {
-    const { host, controlPlane, changed, hello, log } = this.#options;
+    const { host, hello } = this.#options;
     if (message.v !== PROTOCOL_VERSION && message.v !== PREVIOUS_PROTOCOL_VERSION)
       throw protocolError(
         `protocol version ${message.v} is unknown; upgrade the control plane before its agents`,
@@ -162,11 +214,8 @@ export class AgentLink {
     const state = readHello(message);
     this.#cancelHello();
     this.#greeted = true;
-    const changes = hello(state);
-    this.#send({ t: 'welcome', v: PROTOCOL_VERSION, controlPlane });
-    log.debug('agent connected', { host, members: message.members.length });
-    changed(changes);
-    this.ping();
+    this.#held = [];
+    hello(state);
   }
 
   async #answer(method: string, params: unknown): Promise<unknown> {

@@ -4,13 +4,14 @@ import { equalValues } from '../base/equal.ts';
 import type { Millis } from '../base/units.ts';
 import { clockFinding } from '../protocol/clocks.ts';
 import type { HostFacts, HostWarning } from '../protocol/facts.ts';
+import type { Claim } from '../protocol/machines.ts';
 import type { AgentChange, MemberReport } from './agents.ts';
 import { type MemberItem, readHostFacts, readMemberItem } from './facts.ts';
 import type { AgentMessage, Hello } from './protocol.ts';
 import { protocolError } from './wire.ts';
 
 export interface FullState {
-  readonly session: string;
+  readonly claim: Claim;
   readonly mark: string | undefined;
   readonly host: HostFacts;
   readonly members: readonly MemberItem[];
@@ -18,7 +19,7 @@ export interface FullState {
 
 export function readHello(message: Hello): FullState {
   return {
-    session: message.session,
+    claim: message.machine ?? { session: message.session },
     mark: message.mark,
     host: readHostFacts(message.host),
     members: message.members.map(readMemberItem),
@@ -30,8 +31,8 @@ export class HostEntry<Link> {
   readonly report: { facts: HostFacts; connected: boolean; seenAt: Millis };
   /** The active connection; null while disconnected. */
   link: Link | null = null;
-  /** Identifies the agent process. */
-  session = '';
+  /** The agent of the latest connection. */
+  claim: Claim = { session: '' };
   /** Present while the clocks of the connected host and of the control plane cannot both be right. */
   clockFinding: HostWarning | undefined;
   readonly #members = new Map<string, MemberItem>();
@@ -66,7 +67,7 @@ export class HostEntry<Link> {
   hello(state: FullState, link: Link, now: Millis): readonly AgentChange[] {
     const wasDisconnected = this.link === null;
     this.link = link;
-    this.session = state.session;
+    this.claim = state.claim;
     Object.assign(this.report, { facts: state.host, connected: true, seenAt: now });
     const present = new Set(state.members.map((item) => item.facts.serviceId));
     const gone = this.#remove([...this.#members.keys()].filter((id) => !present.has(id)));

@@ -1,5 +1,6 @@
 /** The bounds and the size of a running server's oplog. collections/oplog/ reads its entries. */
 import type { Collection, Document, FindOneOptions, MongoClient, Timestamp } from 'mongodb';
+import { type Millis, SECOND } from '../base/units.ts';
 
 /** The name of the collection in the database `local`. */
 export const OPLOG = 'oplog.rs';
@@ -17,3 +18,27 @@ export const oplogEdge = (
     {},
     { ...options, sort: { $natural: edge === 'oldest' ? 1 : -1 }, projection: { ts: 1, t: 1 } },
   );
+
+/** A scan backwards is not limited by a timestamp, so it is limited by a number. An idle server writes that many in half an hour. */
+const RECENT_ENTRIES = 200;
+
+/** The time of an application's newest write among the recent entries, or 0. Expiry by a TTL index, which has no session, is not one. */
+export async function lastWriteTime(client: MongoClient, timeoutMS: Millis): Promise<Millis> {
+  const byApplication = {
+    op: { $ne: 'n' },
+    ns: { $not: /^(config\.|admin\.(?!\$cmd))/ },
+    $or: [{ op: { $ne: 'd' } }, { lsid: { $exists: true } }],
+  };
+  const entry = await oplogOf(client)
+    .aggregate<{ ts: Timestamp }>(
+      [
+        { $limit: RECENT_ENTRIES },
+        { $project: { ts: 1, op: 1, ns: 1, lsid: 1 } },
+        { $match: byApplication },
+        { $limit: 1 },
+      ],
+      { hint: { $natural: -1 }, readPreference: 'nearest', readConcern: { level: 'local' }, timeoutMS },
+    )
+    .next();
+  return (entry?.ts.t ?? 0) * SECOND;
+}

@@ -24,6 +24,10 @@ export interface Layout {
   readonly fences: string;
   readonly mark: string;
   readonly identity: string;
+  /** The session of the latest agent; how new the members' data is; and the mark of a copy of the host. */
+  readonly session: string;
+  readonly newestData: string;
+  readonly duplicate: string;
   readonly operations: string;
   readonly services: string;
   readonly volumes: string;
@@ -66,6 +70,9 @@ export function layoutOf(dataDir: string): Layout {
     fences: at('fences.json'),
     mark: at('store-mark'),
     identity: at('identity', 'identity.json'),
+    session: at('session'),
+    newestData: at('newest-data.json'),
+    duplicate: at('duplicate.json'),
     operations: at('operations'),
     services: at('services'),
     volumes: at('volumes'),

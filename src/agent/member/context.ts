@@ -11,6 +11,7 @@ import type { ClientPool } from '../core/database/mongo.ts';
 import type { DiskWatch } from '../core/disk/watch.ts';
 import type { Executables } from '../core/host/executables.ts';
 import type { Inventory, ServiceRecord } from '../core/host/inventory.ts';
+import type { Machine } from '../core/host/machine.ts';
 import type { ServicePaths } from '../core/layout.ts';
 import type { BackupMember } from '../features/backup/method.ts';
 import type { HostLoad } from '../jobs/hostLoad.ts';
@@ -30,6 +31,8 @@ export interface MemberOptions {
   readonly bindIp: readonly string[] | null;
   /** The member has a pod or runtime to itself, whose platform decides who reaches it. */
   readonly ownsNetwork: boolean;
+  /** Absent where no copy of the host can exist. */
+  readonly machine?: Pick<Machine, 'mark' | 'mayBeCopy'> | undefined;
   readonly sizedMember?: SizedMember | undefined;
   /** The member's own group. It ends with the agent, or after the process has stopped for good. */
   readonly work: WorkGroup;

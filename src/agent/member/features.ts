@@ -137,6 +137,12 @@ function memberBackups(context: MemberContext, { process, released, backupsChang
       removeSamples(config(), { log: paths.log, dataPath: dataPath() }).catch((failure) =>
         log.warn('cannot check the data files for samples of a rehearsal', { error: String(failure) }),
       ),
+    mayBeCopy: () => {
+      const { facts } = process.supervisor;
+      // A process that has outlived its agent is on the machine that started it.
+      const isAdopted = facts.kind === 'running' && facts.adopted;
+      return Boolean(context.machine?.mark || (context.machine?.mayBeCopy && !isAdopted));
+    },
     unlocked: () => process.observer.poke(),
     released,
   });

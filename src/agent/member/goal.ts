@@ -22,7 +22,7 @@ interface MemberGoalOptions extends MemberContext {
   readonly leaving: () => boolean;
   /** Why the data on the volume is not this member's, or null. */
   readonly refusal: () => string | null;
-  /** Why the data is of a history that its replica set has left, or null. */
+  /** Why the data must not be served, or null. */
   readonly withheld: () => Withholding | null;
   /** Called after `config` has replaced `previous`. It is `fresh` unless it repeats the stored one. */
   readonly accepted: (config: MemberGoalConfig, previous: MemberGoalConfig | null, fresh: boolean) => void;
@@ -88,7 +88,7 @@ export class MemberGoal {
     const foreign = this.#options.refusal() ?? (volume?.code === 'ForeignData' ? volume.message : null);
     // A missing volume is checked again before each start.
     if (foreign !== null) return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
-    const withheld = this.#options.data.mustSwitch(config) ? null : this.#options.withheld();
+    const withheld = this.#options.withheld();
     if (withheld !== null)
       return { kind: 'refused', code: withheld.code, message: withheld.message, configVersion };
     return { kind: 'run', plan: this.#plan(config, record, record.version) };

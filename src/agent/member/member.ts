@@ -6,17 +6,20 @@ import { succeeds } from '../../base/attempt.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import type { MemberItem } from '../../channel/index.ts';
+import { lastWriteTime } from '../../driver/oplog.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { DUPLICATE_HOST } from '../../protocol/machines.ts';
 import { type Precondition, requireUnchanged } from '../../protocol/precondition.ts';
-import { REPLACED } from '../../protocol/serving.ts';
-import { bounded } from '../../system/clock.ts';
+import { REPLACED, type Withholding } from '../../protocol/serving.ts';
+import { bounded, OBSERVE_TIMEOUT } from '../../system/clock.ts';
 import { isOnHangingDisk } from '../../system/hangingDisks.ts';
 import { rotateLog, truncateLog } from '../../system/logRotation.ts';
 import { listenerFor } from '../../system/procfs.ts';
 import { FirstElection } from '../core/database/firstElection.ts';
 import { ClientPool } from '../core/database/mongo.ts';
 import { withProbedPeers } from '../core/database/peers.ts';
+import type { NewestData } from '../core/host/machine.ts';
 import { signal } from '../core/process/launch.ts';
 import { refuseIfPrimary } from '../features/commands/localRefusals.ts';
 import { MemberAddresses } from './addresses.ts';
@@ -91,7 +94,7 @@ export class Member {
       addresses: this.#addresses,
       leaving: () => this.process.supervisor.leaving,
       refusal: () => this.#identity.refusal,
-      withheld: () => this.#withheld.mark,
+      withheld: () => this.#withholding,
       accepted: (config, previous, fresh) => this.#follow(config, previous, fresh),
       prepareData: (config, mongod) => this.#prepareData(config, mongod),
     });
@@ -107,7 +110,7 @@ export class Member {
       databaseChanged: () => this.#databaseChanged(),
       beforeMongodStops: () => this.#beforeMongodStops(),
       shutDownOutgoing: () => {
-        const running = this.#outgoing ?? (this.#withheld.mark && this.process.running);
+        const running = this.#outgoing ?? (this.#withholding && this.process.running);
         return running && context.ownsPort(running) ? data.shutDown(running) : undefined;
       },
       redact: (text) => this.redact(text),
@@ -214,6 +217,21 @@ export class Member {
     };
   }
 
+  /** Why the member must not run. The mark of a duplicate machine holds for every data directory. */
+  get #withholding(): Withholding | null {
+    const { mark } = this.#context.machine ?? {};
+    if (mark) return { code: DUPLICATE_HOST, message: mark.message };
+    return this.#data.mustSwitch(this.#goal.config) ? null : this.#withheld.mark;
+  }
+
+  /** Never rejects. */
+  async newestData(): Promise<NewestData> {
+    const { client } = this.process.observer;
+    const hasOplog = client !== null && this.#goal.config?.product === 'mongod';
+    const lastWriteAt = hasOplog ? await lastWriteTime(client, OBSERVE_TIMEOUT).catch(() => 0) : 0;
+    return { epoch: this.#data.facts.epoch, lastWriteAt };
+  }
+
   get configIfRunning(): MemberGoalConfig | null {
     return this.pid === null ? null : this.#goal.config;
   }
@@ -315,7 +333,8 @@ export class Member {
     if (isConnected) await this.monitoring.diagnostics.beforeShutdown();
     const config = this.process.running;
     // Data that must not be served does not continue the archive either.
-    if (config === null || (this.#identity.refusal ?? this.#withheld.mark) !== null) return;
+    if (config === null || (this.#identity.refusal ?? this.#withholding ?? this.#withheld.mark) !== null)
+      return;
     await this.features.backups.beforeMongodStops({
       config,
       uncoordinated: this.#stopsUncoordinated,

@@ -369,6 +369,7 @@ const WARNINGS = {
     MixedCollationVersions: "The members' builds have different ICU versions.",
     AgentTooOld: ["A member's agent is refused, because it is older than the previous release.", { category: 'Availability', event: true }],
     ClockWrong: ["The clocks of a member's host and of the control plane differ by a minute or more, or show an impossible time.", { category: 'Availability' }],
+    DuplicateHost: ["A second machine has the identity of a member's host.", { category: 'Availability', event: true }],
     DebugBuild: 'Members run a debug build.',
     WatchedSpecDiffers: 'A watched replica set differs from its spec.',
   }),

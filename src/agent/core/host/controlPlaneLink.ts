@@ -3,6 +3,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Secret } from '../../../base/secret.ts';
+import type { AgentMachine } from '../../../channel/clientOptions.ts';
 import {
   type AgentConnection,
   type AgentHandlers,
@@ -37,6 +38,7 @@ interface Host {
   /** Called once for each connection. */
   readonly handlers: () => AgentHandlers;
   readonly state: AgentState;
+  readonly machine: AgentMachine | undefined;
   readonly renewed: () => void;
 }
 
@@ -76,7 +78,7 @@ export class ControlPlaneLink {
   }
 
   connect(membership: Membership): void {
-    const { layout, clock, handlers, state, renewed } = this.#host;
+    const { layout, clock, handlers, state, machine, renewed } = this.#host;
     const { log } = this.#options;
     const fences = new FenceGate(fenceFiles(layout));
     this.#connection = connectAgent({
@@ -84,6 +86,7 @@ export class ControlPlaneLink {
       identity: () => (this.#membership ?? membership).identity,
       handlers: handlers(),
       state,
+      ...(machine && { machine }),
       fences,
       clock,
       log,

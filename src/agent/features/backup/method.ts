@@ -34,6 +34,8 @@ export interface BackupMember {
   readonly redirectSecondaries: () => Promise<void>;
   /** Restores the profiler after a rehearsal, and erases its samples. It only logs a failure, which must not prevent a snapshot. */
   readonly endSampling: () => Promise<void>;
+  /** The machine is a copy of the host, or may turn out to be one. */
+  readonly mayBeCopy?: () => boolean;
   /** Called when an `fsyncLock` has been released. */
   readonly unlocked: () => void;
   /** Called when a method no longer keeps mongod stopped. */

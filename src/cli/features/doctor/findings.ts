@@ -9,6 +9,7 @@ import { needsAttention, nextSteps, nextStepText, summarize } from '../../../mod
 import { manualUpdate } from '../../../model/kinds/patches.ts';
 import { AGENT_TOO_OLD } from '../../../protocol/agentVersion.ts';
 import { CLOCK_WRONG } from '../../../protocol/clocks.ts';
+import { DUPLICATE_HOST } from '../../../protocol/machines.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { inLine } from '../../core/output.ts';
 import { actionNames, namesText, staleText, waiting } from '../maintenance/display.ts';
@@ -71,12 +72,12 @@ export function hostFindings({ items }: ApiList<ApiObject<'Host'>>): readonly Fi
   const warnings = items.flatMap(({ metadata, status }) => {
     const { connected, findings = [] } = status ?? {};
     return findings
-      .filter((each) => connected || isRefusal(each))
+      .filter((each) => connected || isRefusal(each) || each.code === DUPLICATE_HOST)
       .map((each) => ({ ...each, host: metadata.name }));
   });
   return [...Map.groupBy(warnings, ({ message }) => message).values()].map((same) => {
     const { code, message, fix } = same[0]!;
-    if (isRefusal({ code })) return blocker('agent', message, fix);
+    if (isRefusal({ code }) || code === DUPLICATE_HOST) return blocker('agent', message, fix);
     if (code === CLOCK_WRONG) return blocker('clock', message, fix);
     const hosts = namesText(same.map(({ host }) => host));
     const about = code === 'StartupWarning' ? 'mongod' : 'host';

@@ -106,6 +106,23 @@ export function withoutLeftOut(state: State, { replicaSet, volumeId }: MemberSta
   }, state);
 }
 
+/**
+ * Whether the mark came from a copy of the member's host, which had connected while the host's own agent was away. A sole member
+ * that serves the recorded directory has no later history to miss.
+ */
+function hasRecordedData({ state }: PlannerInput, { member, facts }: MemberView): boolean {
+  const database = facts?.database?.kind === 'reachable' && !facts.withheld ? facts.database : undefined;
+  const isSolePrimary = database?.writablePrimary === true && database.config?.members.length === 1;
+  const epoch = facts?.data?.epoch ?? 0;
+  const isRecorded = epoch > 0 && epoch === member.data?.epoch && epoch === member.abandonedEpoch;
+  return (
+    isSolePrimary &&
+    isRecorded &&
+    forksOf(state).length === 0 &&
+    state.members.every((other) => other.name === member.name || other.replicaSet !== member.replicaSet)
+  );
+}
+
 function trackMember(input: PlannerInput, state: State, view: MemberView): State {
   const { member, facts } = view;
   const { superseded, abandonedEpoch, resync } = member;
@@ -114,7 +131,7 @@ function trackMember(input: PlannerInput, state: State, view: MemberView): State
   const hasOtherData = (facts?.data?.epoch ?? 0) > (abandonedEpoch ?? -1);
   const isAbandonedAgain = (hasOtherData && reportsSuperseded(view)) || wentBack(input, view);
   if (isAbandonedAgain) return withDamage(withSuperseded(state, member), member, 'oplogEnd', undefined);
-  if (!superseded || !hasOtherData || resync !== undefined) return state;
+  if (!superseded || !(hasOtherData || hasRecordedData(input, view)) || resync !== undefined) return state;
   const cleared = withDamage(
     withDamage(state, member, 'superseded', undefined),
     member,

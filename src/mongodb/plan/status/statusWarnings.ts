@@ -4,6 +4,7 @@ import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { manual } from '../../../model/remedies/remedy.ts';
 import { AGENT_TOO_OLD, tooOldAgent } from '../../../protocol/agentVersion.ts';
 import { CLOCK_WRONG } from '../../../protocol/clocks.ts';
+import { DUPLICATE_HOST } from '../../../protocol/machines.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/mode.ts';
 import { migrationProblems, shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
@@ -82,7 +83,10 @@ function machineProblems(all: readonly MemberView[]): readonly ProblemDraft[] {
     (observed?.hostFindings ?? []).map((finding) => ({ ...finding, subject: member.host ?? member.name })),
   );
   return [...new Map(findings.map((finding) => [finding.message, finding])).values()].map(
-    ({ message, fix, subject }) => ({ ...problem(CLOCK_WRONG, message, manual(fix)), subject }),
+    ({ code, message, fix, subject }) => ({
+      ...problem(code === CLOCK_WRONG ? code : DUPLICATE_HOST, message, manual(fix)),
+      subject,
+    }),
   );
 }
 

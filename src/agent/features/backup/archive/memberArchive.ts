@@ -126,7 +126,7 @@ export class MemberArchive implements BackupMethod {
   }
 
   #role(): Role | null {
-    const database = this.#member.database();
+    const database = this.#member.mayBeCopy?.() ? null : this.#member.database();
     if (database?.kind === 'reachable' && (database.writablePrimary || database.state === 'SECONDARY')) {
       const { writablePrimary: isPrimary, primary, peers } = database;
       const isLocked = database.replication?.fsyncLocked === true;

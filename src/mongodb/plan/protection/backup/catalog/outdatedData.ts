@@ -7,13 +7,14 @@ import { decideServing, unchosenWrites } from '../../../../../protocol/serving.t
 import { forksOf, isForking } from '../../../core/activity/forks.ts';
 import { lastRestoreOf, restoreStopsBackups } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
-import { primaryOf } from '../../../core/interpret.ts';
+import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import type { State } from '../../../core/types.ts';
 import { backedUpSets } from '../state.ts';
 import type { BackupRequest, OutdatedData } from '../types.ts';
 import { allStoredBackups } from './backups.ts';
+import { withNewHistory } from './histories.ts';
 import { timeOf } from './restorePoints.ts';
 
 const isCurrent = ({ backupPrefix }: State, { location }: ComparisonFacts): boolean =>
@@ -75,9 +76,27 @@ export function outdatedDataIn(state: State, comparisons: readonly LaterWrites[]
   return { directories: [...later, own], term: Math.max(...lost.map(({ term }) => term)) };
 }
 
+/**
+ * Whether the record came from a copy of a host, which had connected while the host's own agent was away. A primary then has the
+ * term of the missing writes, and has found all of the directory in its oplog.
+ */
+function isRefuted(input: PlannerInput, { directories, term = 0 }: OutdatedData): boolean {
+  if (input.all.some(({ facts }) => facts === null || facts.withheld?.comparison)) return false;
+  const primaries = backedUpSets(input).flatMap(({ name }) => primaryOf(viewsOfSet(input, name)) ?? []);
+  const hasEverything = ({ facts }: MemberView): boolean => {
+    const { comparison } = facts?.backup ?? {};
+    if (comparison?.state !== 'done' || comparison.lostWrites || comparison.laterDirectories) return false;
+    return directories.every(({ directory }) => comparison.location.endsWith(`/${directory}`));
+  };
+  return primaries.every(hasEverything) && primaries.some(({ database }) => (database?.term ?? -1) >= term);
+}
+
 /** The record stays until a user restores the later data or accepts its loss. */
 export function recordOutdatedData(input: PlannerInput): State {
   const { state } = input;
+  const { earlierData, ...withoutRecord } = state;
+  if (earlierData?.holds && earlierData.outdated && isRefuted(input, earlierData.outdated))
+    return earlierData.missing ? withNewHistory(state, 'continued', input.now) : withoutRecord;
   if (state.earlierData?.holds || restoreStopsBackups(state) || isForking(state)) return state;
   const outdated = outdatedDataIn(state, [...comparisonsOf(input), ...withheldWrites(input)]);
   return outdated === null ? state : { ...state, earlierData: { outdated, holds: true } };
