@@ -309,7 +309,12 @@ test.each([
     const first = await start(order[0]);
     await connected(control, 'host-a');
     control.agents.onChange((change) => {
-      if (change.kind === 'member' && control.agents.host('host-a')?.connected && control.agents.member(change)) reported.add(change.serviceId);
+      if (
+        change.kind === 'member' &&
+        control.agents.host('host-a')?.connected &&
+        control.agents.member(change)
+      )
+        reported.add(change.serviceId);
     });
     const second = await start(order[1]);
     const [original, copy] = order[0] === 'original' ? [first, second] : [second, first];

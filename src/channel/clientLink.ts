@@ -187,7 +187,11 @@ export class ControlPlaneLink {
     if (ws !== this.#ws || this.#closed) return;
     const { log } = this.#options;
     if (code === CLOSE.protocol && !this.#welcomed) {
-      const fix = 'if it is of an earlier release than this agent, upgrade it; the members keep running';
+      const { host } = this.#options.identity();
+      const fix =
+        this.#options.state.host().name === host
+          ? 'if it is of an earlier release than this agent, upgrade it; the members keep running'
+          : `start the agent with --name ${host}, under which this host has joined`;
       log.warn('the control plane refuses the report of this agent', { url: this.url, reason, fix });
     } else if (this.ready) log.warn('control plane lost', { url: this.url, code, reason });
     this.#reset();

@@ -397,6 +397,8 @@ export const memberFacts = object({
   stuckWork: stuckWorkFacts.exactOptional(),
   /** The peers, as `host:port`, whose heartbeats fail and whose names this host cannot resolve. Absent if there are none. */
   lookupFailures: list(object({ peer: text, error: text }), 50).exactOptional(),
+  /** The stored replica set configuration lists the member, but its name did not lead to mongod at the start. */
+  unrecognized: object({ resolvesTo: list(text) }).exactOptional(),
   /** What is slow, and why. Absent if nothing is. */
   slowness: slownessFacts.exactOptional(),
   /** Spec fields in effect on the running process. An earlier release may have started it. */

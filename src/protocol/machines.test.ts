@@ -18,7 +18,7 @@ const machine = (name: string): fc.Arbitrary<MachineFacts> =>
     agentUptime: times,
     markFile: fc.constant('/var/lib/belay/duplicate.json'),
   });
-const forPairs = (check: (a: MachineFacts, b: MachineFacts) => void): void =>
+const forPairs = (check: (a: MachineFacts, b: MachineFacts) => void): Promise<void> =>
   fc.assert(fc.property(machine('1'), machine('2'), check), OPTIONS);
 
 function keptOf(connected: MachineFacts, arriving: MachineFacts): MachineFacts | undefined {

@@ -33,6 +33,7 @@ import { redactSecrets } from './files.ts';
 import { MemberGoal } from './goal.ts';
 import { HistoryWatch } from './historyWatch.ts';
 import { MemberMonitoring } from './monitoring.ts';
+import { OwnName } from './ownName.ts';
 import { MemberProcess } from './process.ts';
 import { endWork, type StoppingMember, stopProcess } from './shutdown.ts';
 import { WithheldData } from './withheldData.ts';
@@ -47,6 +48,7 @@ export class Member {
   readonly #data: MemberData;
   readonly #disk: MemberDisk;
   readonly #addresses: MemberAddresses;
+  readonly #name: OwnName;
   readonly #identity: DataIdentity;
   readonly #withheld: WithheldData;
   readonly #histories: HistoryWatch;
@@ -88,6 +90,7 @@ export class Member {
       },
     });
     this.#addresses = new MemberAddresses(context, () => this.process.supervisor.restart());
+    this.#name = new OwnName(context, () => this.process.supervisor.restart());
     this.#goal = new MemberGoal({
       ...context,
       data,
@@ -203,6 +206,7 @@ export class Member {
       ...this.#context.abilities,
       ...this.#goal.facts,
       ...this.#addresses.facts,
+      ...this.#name.facts,
       ...backups.facts,
       ...expiry.facts,
       ...migration.facts,
@@ -366,6 +370,7 @@ export class Member {
     }
     if (config && this.#identity.refusal === null) this.#firstElection.observe(config, database);
     this.#histories.look();
+    this.#name.look();
     if (client !== null && config?.role !== 'router') this.features.compaction.inherit(client);
     integrity.databaseChanged();
     this.#disk.follow();
@@ -381,6 +386,7 @@ export class Member {
     const { database, changed, paths } = this.#context;
     const { volume, integrity, resources, stuckWork } = this.monitoring;
     this.#addresses.look();
+    this.#name.look();
     volume.refresh();
     integrity.check();
     if (resources.refreshMemory()) changed();

@@ -257,6 +257,7 @@ const OTHER_FAULTS = group({ source: 'List', category: 'Security', severity: 'wa
   ListensPublicly: ['A member without a public route still listens on a public address.', { source: 'Exposed' }],
   ListensOnAllAddresses: ["Members listen on more than their hosts' declared addresses.", { source: 'Warning', alert: 'UnsafeSetting', delay: 10 * MINUTE }],
   AddressNotOnHost: ["A member's address is on no interface of its host, and the member may be unreachable.", { category: 'Availability', severity: 'info' }],
+  MemberNameLost: ["A member's name no longer leads to it, as after its host was renamed or got a new address.", { category: 'Availability' }],
   RouteUnavailable: ['A public route cannot be opened.', { source: 'Exposed', reason: 'ExposureUnavailable' }],
   ExposureDeferred: ['A change of spec.exposure waits for a maintenance window.', { source: 'Exposed', reason: 'MaintenanceWindow', severity: 'info' }],
 });

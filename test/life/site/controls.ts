@@ -23,7 +23,7 @@ export class Controls {
     this.builds = `${directory}/builds`;
     mkdirSync(this.#directory);
     for (const version of versions) this.#wrapBuild(version);
-    for (const clock of adjustable) this.#setClock(clock, 0);
+    for (const clock of adjustable) this.setClock(clock, 0);
   }
 
   /** The variables with which a process follows its clock file. Reading the time is slower then, so others get none. */
@@ -43,9 +43,9 @@ export class Controls {
 
   /** A member's clock is named by its port. */
   async shiftClock(clock: Clocked | number, offset: Millis, duration: Millis): Promise<void> {
-    this.#setClock(clock, offset);
+    this.setClock(clock, offset);
     await sleep(duration);
-    this.#setClock(clock, 0);
+    this.setClock(clock, 0);
   }
 
   /** The member on this port fails to start, or the temporary mongods of restores wait. Returns the function that ends this. */
@@ -62,7 +62,7 @@ export class Controls {
     return () => rmSync(file, { force: true });
   }
 
-  #setClock(clock: string | number, offset: Millis): void {
+  setClock(clock: string | number, offset: Millis): void {
     const file = `${this.#directory}/${clock}`;
     writeFileSync(`${file}.new`, `${offset < 0 ? '' : '+'}${offset / SECOND}\n`);
     renameSync(`${file}.new`, file);

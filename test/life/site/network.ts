@@ -13,6 +13,8 @@ export const ZONES: Readonly<Record<string, readonly string[]>> = {
 /** It has a member of `shop`, and the databases with a single member. No event loses it permanently. */
 export const SHARED_HOST = 'db2';
 export const BUCKET_HOST = 'bucket';
+/** The machine on which a copy of a host's disk starts. */
+export const COPY_HOST = 'copy';
 
 const PROXY = { host: 'proxy', port: 3128 };
 const NARROW = '20mbit';
@@ -46,7 +48,7 @@ function startProxy(): Record<string, string> {
 /** Returns the variables that Belay's processes need in this network. */
 export function createZones(environment: Environment): Record<string, string> {
   const has = environment.includes.bind(environment);
-  createNetwork({ zones: ZONES, hosts: [BUCKET_HOST, PROXY.host], ipv6: has('ipv6'), dns: true });
+  createNetwork({ zones: ZONES, hosts: [BUCKET_HOST, PROXY.host, COPY_HOST], ipv6: has('ipv6'), dns: true });
   // With two such links, all traffic between zones crosses one.
   for (const zone of ['a', 'c']) {
     if (has('narrow-zone')) narrow(zone, NARROW);

@@ -1,5 +1,7 @@
 /** Faults of the network of `hosts.ts`. No sender gets an error: the packets vanish or arrive late. */
+
 import { spawn } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import type { Millis } from '../../../src/base/units.ts';
 import { addressOf, CONTROL, HOSTS, hostNames, ip, linkOf, onHost, run } from './hosts.ts';
@@ -93,4 +95,15 @@ export function delay(hostOrZone: string, oneWay: Millis): void {
   const script = `vde_switch --daemon --hub --tap ${near} --sock "$0" </dev/null &&
     sleep infinity | wirefilter -v "$0:tap://${far}" -d ${oneWay}`;
   spawn('sh', ['-c', script, `/run/${bridge}`], { stdio: 'ignore' }).unref();
+}
+
+/** The DNS no longer knows this host. The network must have `dns`. */
+export function forgetName(host: string): Undo {
+  const table = readFileSync('/run/names', 'utf8');
+  const publish = (text: string): void => {
+    writeFileSync('/run/names', text);
+    process.kill(Number(readFileSync('/run/dnsmasq.pid', 'utf8')), 'SIGHUP');
+  };
+  publish(table.replace(`${addressOf(host)} ${host}\n`, ''));
+  return () => publish(table);
 }

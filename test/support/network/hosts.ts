@@ -83,7 +83,13 @@ function publishNames(dns: boolean): void {
   writeFileSync('/run/names', table);
   replaceFile('/etc/resolv.conf', '/run/resolv.conf', `nameserver ${addressOf(CONTROL)}\n`);
   run([
-    ...['dnsmasq', '--conf-file=/dev/null', '--pid-file=', '--user=root', '--log-facility=/run/dnsmasq.log'],
+    ...[
+      'dnsmasq',
+      '--conf-file=/dev/null',
+      '--pid-file=/run/dnsmasq.pid',
+      '--user=root',
+      '--log-facility=/run/dnsmasq.log',
+    ],
     ...['--no-resolv', '--no-hosts', '--addn-hosts=/run/names', '--local=/#/'],
   ]);
 }

@@ -37,7 +37,7 @@ const OPLOG_SIZE_EVERY: Millis = 10 * SECOND;
 const UNAUTHORIZED = 13;
 export const AUTHENTICATION_FAILED = 18;
 const NO_REPLICATION_ENABLED = 76;
-const INVALID_REPLICA_SET_CONFIG = 93;
+export const INVALID_REPLICA_SET_CONFIG = 93;
 const NOT_YET_INITIALIZED = 94;
 
 const hasNoStatus = (code: number): boolean =>

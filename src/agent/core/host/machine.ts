@@ -1,6 +1,5 @@
 /** Keeps the facts by which a control plane tells the host from a copy of it, and the mark of a copy. See decision 66. */
 
-import { number, object } from '../../../protocol/schema.ts';
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { hostname, uptime } from 'node:os';
@@ -12,11 +11,8 @@ import { waitingPeriod } from '../../../base/periods.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { AgentMachine } from '../../../channel/clientOptions.ts';
 import { lookUpAll } from '../../../net/lookup.ts';
-import {
-  type DuplicateMark,
-  duplicateMark,
-  type MachineFacts,
-} from '../../../protocol/machines.ts';
+import { type DuplicateMark, duplicateMark, type MachineFacts } from '../../../protocol/machines.ts';
+import { number, object } from '../../../protocol/schema.ts';
 import { bounded } from '../../../system/clock.ts';
 import {
   backgroundWrite,

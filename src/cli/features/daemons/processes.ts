@@ -3,6 +3,8 @@
 import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MACHINE_STOP_LIMIT } from '../../../agent/agent.ts';
+import { loadMembership } from '../../../agent/core/host/identity.ts';
+import { layoutOf } from '../../../agent/core/layout.ts';
 import {
   type NetworkFlags,
   networkOptions,
@@ -103,10 +105,15 @@ export async function agent(options: AgentFlags): Promise<void> {
   delete process.env['BELAY_JOIN_TOKEN'];
   const log = makeLog({ level: 'info' });
   for (const warning of networkWarnings(options)) log.warn(warning);
+  const joinedAs = loadMembership(layoutOf(options.data).identity)?.identity.host;
+  // The certificate names the host, whatever its machine is called now. Only a new join can change the name.
+  const name = (token && options.name) || (joinedAs ?? options.name ?? os.hostname());
+  if (options.name !== undefined && options.name !== name)
+    log.warn(`--name ${options.name} is ignored, because this host has joined as ${name}`);
   const running = await surviveFullDisk(log, () =>
     runAgent({
       dataDir: options.data,
-      name: options.name ?? os.hostname(),
+      name,
       address: options.address ?? os.hostname(),
       ...networkOptions(options, options.address ?? os.hostname()),
       urls: options.server ?? [],

@@ -3,6 +3,7 @@ import { manual } from '../../../../model/remedies/remedy.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { missingCertificate } from '../../core/certificates/missing.ts';
 import { goalHash } from '../../core/configInputs.ts';
+import { hasNoUsers } from '../../core/dataCopy.ts';
 import type { Block, Decision, Step } from '../../core/decisions.ts';
 import {
   hasUnacknowledgedConfig,
@@ -49,7 +50,8 @@ function identityBlock(state: State, set: ReplicaSetState, members: readonly Mem
     const remedy = manual('stop that member and move its data directory elsewhere');
     return blockedAt({ members: strays }, 'SplitIdentity', detail, remedy);
   }
-  const isEmpty = members.length > 0 && members.every((v) => v.database?.initiated === false);
+  const isEmpty =
+    members.length > 0 && members.every((v) => v.database?.initiated === false && hasNoUsers(v));
   // The data of an adoption is also on the external members.
   if (set.stage === 'bootstrap' || !isEmpty || isAdoptionAt(state, 'BackupsOnly', 'Moving')) return null;
   const detail = `${set.name} was already initiated, but every member has an empty data directory`;

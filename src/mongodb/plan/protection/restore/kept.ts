@@ -4,6 +4,7 @@ import { namesPbm } from '../../core/activity/backup.ts';
 import { damageOf } from '../../core/activity/restore.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { hasIntactMembers, lacksVolume } from '../../core/damage.ts';
+import { hasNoUsers } from '../../core/dataCopy.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
@@ -43,7 +44,8 @@ export const safetySource = (input: PlannerInput, name: string): ReturnType<type
 /** The member cannot be reached, or is known to have lost its data. */
 function hasNoData(input: PlannerInput, view: MemberView): boolean {
   const { member, facts, database } = view;
-  if (member.lost || lacksVolume(input.state, member) || database?.initiated === false) return true;
+  if (member.lost || lacksVolume(input.state, member) || (database?.initiated === false && hasNoUsers(view)))
+    return true;
   // A suspended member reports nothing, but has its volume.
   if (facts === null) return member.volumeId === null || (isUnreachable(input, view) && !awaitsResume(input));
   const { process } = facts;

@@ -53,6 +53,7 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
     isBeingReplaced(state, member);
   if (
     underRepair ||
+    view.facts?.unrecognized ||
     (takingOver && !isDamaged(input, view)) ||
     (isHealthy(view, input.all) && !hasDamagedFiles(member)) ||
     (peerInContact(input, member) !== undefined && copyOf(input, view) === 'unknown')
