@@ -133,6 +133,22 @@ export function leaseTests(at: Bench): void {
     expect(await at.store.acquireLeases(['p1'], 'one', 10_000, now + 15_001)).toEqual([]);
   });
 
+  test('a lease that was taken while the clock was ahead ends one lifetime after the correction', async () => {
+    const beat = {
+      holder: 'two',
+      agents: 0,
+      unreachable: [],
+      beat: 1,
+      requiredBeat: 0,
+      renew: [],
+      release: [],
+    };
+    await at.store.acquireLeases(['p1'], 'one', 10_000, at.clock.now() + 1e11);
+    const { now } = await at.store.heartbeat({ ...beat, ttl: 10_000 }, at.clock.now());
+    expect(await at.store.acquireLeases(['p1'], 'two', 10_000, now + 9_999)).toEqual([]);
+    expect(await at.store.acquireLeases(['p1'], 'two', 10_000, now + 10_000)).toHaveLength(1);
+  });
+
   test('a heartbeat renews and releases only its own leases, and lists the running control planes', async () => {
     const beat = (holder: string, more = {}) =>
       at.store.heartbeat(

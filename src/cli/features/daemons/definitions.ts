@@ -178,7 +178,7 @@ export function agentCommand(program: CliCommand): void {
     .option('--ignore-server <url...>', 'do not connect to these endpoints from the first start')
     .option('--join-token <token>', 'single-use token for the first start (prefer BELAY_JOIN_TOKEN)')
     .option('--ca-fingerprint <sha256>', 'fingerprint of the control-plane CA, printed with the join token')
-    .option('--name <name>', 'name of the Host object (default: the hostname)')
+    .option('--name <name>', 'name of the Host object (default: the hostname at the first start)')
     .option('--address <name>', 'hostname that members on this host advertise (default: the hostname)')
     .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
     .option('--label <key=value>', 'label to set on this host', collect, [])

@@ -101,3 +101,21 @@ test('an agent of the previous release is not asked to stop its member, and the 
   const { blocks } = planSequential(db.scene());
   expect(blocks[0]?.detail).toContain('orders-0 accepts writes');
 });
+
+test.each([
+  ['before the search', false, 1, []],
+  ['after the search', true, 1, []],
+  ['unless the missing writes have a later term', true, 99, ['StartedOutdated']],
+])(
+  "a copy's report does not stop the host that returns with all the writes, %s",
+  (_, isSearched, term, expected) => {
+    const db = reporting({ lostWrites: { term, lastAt: 5000 } });
+    const comparison = { location: `/main/${db.state.backupPrefix}`, state: 'done' } as const;
+    expect(codes(db)).toEqual(['StartedOutdated']);
+    if (isSearched) db.perform();
+    db.withheld = {};
+    db.pbm = { ...db.pbm, 'orders-0': { ...db.pbm['orders-0'], comparison } };
+    expect(codes(db)).toEqual(expected);
+    if (expected.length === 0) expect(kindsOf(db)).not.toContain('withholdData');
+  },
+);

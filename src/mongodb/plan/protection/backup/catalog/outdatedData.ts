@@ -94,10 +94,11 @@ function isRefuted(input: PlannerInput, { directories, term = 0 }: OutdatedData)
 /** The record stays until a user restores the later data or accepts its loss. */
 export function recordOutdatedData(input: PlannerInput): State {
   const { state } = input;
+  if (restoreStopsBackups(state) || isForking(state)) return state;
   const { earlierData, ...withoutRecord } = state;
   if (earlierData?.holds && earlierData.outdated && isRefuted(input, earlierData.outdated))
     return earlierData.missing ? withNewHistory(state, 'continued', input.now) : withoutRecord;
-  if (state.earlierData?.holds || restoreStopsBackups(state) || isForking(state)) return state;
+  if (earlierData?.holds) return state;
   const outdated = outdatedDataIn(state, [...comparisonsOf(input), ...withheldWrites(input)]);
   return outdated === null ? state : { ...state, earlierData: { outdated, holds: true } };
 }
