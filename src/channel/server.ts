@@ -343,6 +343,9 @@ export class AgentServer implements Agents {
   async #arrive(host: string, link: AgentLink, state: FullState): Promise<void> {
     const entry = this.#entries.get(host);
     const older = entry?.link ?? null;
+    const client = older && this.#links.get(older);
+    // A new join has revoked the key of the host's earlier machine.
+    if (older && client) await this.#verify(older, client);
     // The platform runs one pod or runtime of a name, and each start of one revokes the earlier key.
     const connected = entry && older && !isDedicatedHost(host) ? await older.claimNow(entry.claim) : null;
     if (link.hasEnded) return;

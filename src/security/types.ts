@@ -42,7 +42,7 @@ export interface CertificateRequest {
   /** DNS names and IP addresses. */
   readonly names: readonly string[];
   readonly usages: readonly ('server' | 'client')[];
-  /** The certificate begins at its issue, from which its holder computes when to renew it. Any other is valid from 1970. */
+  /** The certificate begins at its issue, so that its holder can tell its age. Any other is valid from 1970. */
   readonly dated?: boolean;
   /** Infinite for a certificate that ends with its CA. */
   readonly validForMillis?: Millis;

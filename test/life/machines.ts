@@ -44,3 +44,6 @@ export async function bootWithWrongClock(scenario: Scenario, offset: Millis): Pr
     () => shop.status.problems?.every(({ code }) => code !== 'ClockWrong') ?? false,
   );
 }
+
+export const hasProblem = ({ status }: Subject, code: string): boolean =>
+  status.problems?.some((problem) => problem.code === code) === true;

@@ -113,7 +113,6 @@ test.each([
     const comparison = { location: `/main/${db.state.backupPrefix}`, state: 'done' } as const;
     expect(codes(db)).toEqual(['StartedOutdated']);
     if (isSearched) db.perform();
-    db.withheld = {};
     db.pbm = { ...db.pbm, 'orders-0': { ...db.pbm['orders-0'], comparison } };
     expect(codes(db)).toEqual(expected);
     if (expected.length === 0) expect(kindsOf(db)).not.toContain('withholdData');

@@ -77,6 +77,7 @@ async function issueClientCertificate(
       `first give it its own CA: ${belay(namespace, 'rotate', 'ca', name)}`,
     );
   const { certificatePem, notAfter } = await ca.sign(csrPem, {
+    dated: true,
     commonName: username,
     subject,
     names: [],
