@@ -26,7 +26,7 @@ import { Tunnels } from './core/database/tunnels.ts';
 import { DiskWatch } from './core/disk/watch.ts';
 import { alsoFromVendor, readBuilds } from './core/host/builds.ts';
 import { ControlPlaneLink, type LinkOptions } from './core/host/controlPlaneLink.ts';
-import { addressWarnings, readHostFacts } from './core/host/hostFacts.ts';
+import { readHostFacts } from './core/host/hostFacts.ts';
 import type { Membership } from './core/host/identity.ts';
 import { Inventory } from './core/host/inventory.ts';
 import { Machine } from './core/host/machine.ts';
@@ -232,7 +232,8 @@ class Agent implements LocalAgent {
       layout: this.#layout,
       clock: this.#clock,
       log: this.#log,
-      address: () => this.#inventory.services()[0]?.address ?? this.#options.address,
+      address: this.#options.address,
+      inventory: this.#inventory,
       readMembers: () => members().map((member) => member.newestData()),
       marked: () => {
         for (const member of members()) member.reload(true);
@@ -472,10 +473,7 @@ class Agent implements LocalAgent {
       unusable: unusable.map(([version]) => version),
       warnings: [
         ...this.#routes.warnings,
-        ...addressWarnings(
-          address,
-          this.#machine ? this.#inventory.services().map((each) => each.address) : [],
-        ),
+        ...(this.#machine?.warnings ?? []),
         ...unusable.map(([version, problem]) => ({
           code: 'UnusableBuild',
           message: `MongoDB ${version}: ${problem}`,

@@ -4,8 +4,7 @@ import type { Document } from 'mongodb';
 import { isWaiting } from '../base/clock.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { ReplicationFacts, ReplSetConfig } from '../protocol/facts.ts';
-import type { Ask } from './command.ts';
-import { ignoreRefusal } from './command.ts';
+import { type Ask, ignoreRefusal } from './command.ts';
 
 /** Half the interval between observations of an idle replica set, so that each of them polls. */
 const POLL_INTERVAL: Millis = 5 * SECOND;

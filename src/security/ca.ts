@@ -7,8 +7,7 @@ import { type Clock, EARLIEST_TIME } from '../base/clock.ts';
 import { type BelayError, permanent } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../base/units.ts';
-import type { CaInfo } from '../protocol/trust.ts';
-import { type CaRotationPhase, trustOf } from '../protocol/trust.ts';
+import { type CaInfo, type CaRotationPhase, trustOf } from '../protocol/trust.ts';
 import type { Subject } from './subject.ts';
 import type { CertificateAuthority, CertificateRequest, IssuedCertificate, Secrets } from './types.ts';
 

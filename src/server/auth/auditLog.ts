@@ -1,7 +1,6 @@
 /** Writes audit records for all APIs. */
 
-import type { Clock } from '../../base/clock.ts';
-import { isWaiting } from '../../base/clock.ts';
+import { type Clock, isWaiting } from '../../base/clock.ts';
 import { equalValues } from '../../base/equal.ts';
 import type { Log } from '../../base/log.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';

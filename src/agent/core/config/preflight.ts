@@ -1,8 +1,7 @@
 /** Prepares a change while the member keeps running: installs the target binary and checks the configuration with it. */
 
 import { backoff } from '../../../base/backoff.ts';
-import type { Clock } from '../../../base/clock.ts';
-import { isWaiting } from '../../../base/clock.ts';
+import { type Clock, isWaiting } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { OperationFacts } from '../../../protocol/facts.ts';

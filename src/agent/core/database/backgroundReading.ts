@@ -1,7 +1,6 @@
 /** Readings that visit every collection, and so may outlast the request for them. */
 import type { MongoClient } from 'mongodb';
-import type { Clock } from '../../../base/clock.ts';
-import { monotonicNow, pause } from '../../../base/clock.ts';
+import { type Clock, monotonicNow, pause } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 
 const WAIT: Millis = 2 * SECOND;

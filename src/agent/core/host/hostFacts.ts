@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { availableParallelism, machine, release, totalmem, type } from 'node:os';
 import pkg from '../../../../package.json' with { type: 'json' };
-import type { HostFacts, HostWarning } from '../../../protocol/facts.ts';
+import type { HostFacts } from '../../../protocol/facts.ts';
 import { readKernelFile } from '../../../system/procfs.ts';
 import { readSpace, steadySpace } from './space.ts';
 
@@ -51,13 +51,3 @@ function fingerprint(): string | null {
   const id = readKernelFile('/etc/machine-id')?.trim();
   return id ? createHash('sha256').update(`belay ${id}`).digest('hex').slice(0, 16) : null;
 }
-
-/** A member keeps the address that it was created with, because its replica set, its certificate and its clients have it. */
-export const addressWarnings = (address: string, ofMembers: readonly string[]): readonly HostWarning[] =>
-  [...new Set(ofMembers)]
-    .filter((earlier) => earlier !== address)
-    .map((earlier) => ({
-      code: 'AddressChanged',
-      message: `the host's address is now ${address}, but members were created with ${earlier}, and keep it`,
-      fix: `let ${earlier} lead to this host, and start the agent with --address ${earlier}; or replace those members with belay replace`,
-    }));

@@ -11,6 +11,7 @@ import { waitingPeriod } from '../../../base/periods.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { AgentMachine } from '../../../channel/clientOptions.ts';
 import { lookUpAll } from '../../../net/lookup.ts';
+import type { HostWarning } from '../../../protocol/facts.ts';
 import { type DuplicateMark, duplicateMark, type MachineFacts } from '../../../protocol/machines.ts';
 import { number, object } from '../../../protocol/schema.ts';
 import { bounded } from '../../../system/clock.ts';
@@ -24,6 +25,7 @@ import {
 } from '../../../system/files.ts';
 import { interfaceAddresses } from '../../../system/interfaces.ts';
 import type { Layout } from '../layout.ts';
+import type { Inventory } from './inventory.ts';
 
 /** How long a started agent waits for a control plane, before it backs up without one. */
 const ADMISSION_WAIT: Millis = waitingPeriod(30 * SECOND);
@@ -36,8 +38,9 @@ interface Options {
   readonly layout: Layout;
   readonly clock: Clock;
   readonly log: Log;
-  /** The name under which peers and clients reach the members. */
-  readonly address: () => string;
+  /** The address that new members get. */
+  readonly address: string;
+  readonly inventory: Pick<Inventory, 'services'>;
   readonly readMembers: () => readonly Promise<NewestData>[];
   /** Called when `mark` has changed. */
   readonly marked: () => void;
@@ -88,6 +91,18 @@ export class Machine implements AgentMachine {
       ...(this.mark && { lostTo: this.mark.lostTo }),
       ...(latest !== null && latest !== this.session && { hasSuccessor: true }),
     };
+  }
+
+  /** A member keeps the address that it was created with, because its replica set, its certificate and its clients have it. */
+  get warnings(): readonly HostWarning[] {
+    const { address, inventory } = this.#options;
+    return [...new Set(inventory.services().map((service) => service.address))]
+      .filter((earlier) => earlier !== address)
+      .map((earlier) => ({
+        code: 'AddressChanged',
+        message: `the host's address is now ${address}, but members were created with ${earlier}, and keep it`,
+        fix: `let ${earlier} lead to this host, and start the agent with --address ${earlier}; or replace those members with belay replace`,
+      }));
   }
 
   async read(): Promise<MachineFacts> {
@@ -150,7 +165,8 @@ export class Machine implements AgentMachine {
   }
 
   async #lookUpAddress(): Promise<void> {
-    const found = await lookUpAll(this.#options.address());
+    const { inventory } = this.#options;
+    const found = await lookUpAll(inventory.services()[0]?.address ?? this.#options.address);
     const own = ownAddresses();
     this.#hasAddress = found.some(({ address }) => own.includes(address));
   }
