@@ -41,6 +41,7 @@ interface Parts {
   /** Called when a backup method no longer keeps mongod stopped. */
   readonly released: () => void;
   readonly backupsChanged: () => void;
+  readonly isWithheld: () => boolean;
 }
 
 const dataPathOf = ({ inventory, service }: MemberContext): string =>
@@ -112,10 +113,13 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
   };
 }
 
-function memberBackups(context: MemberContext, { process, released, backupsChanged }: Parts): MemberBackups {
+function memberBackups(
+  context: MemberContext,
+  { process, released, backupsChanged, isWithheld }: Parts,
+): MemberBackups {
   const { paths, executables, service, config, database, pid, restic, changed, log } = context;
   const dataPath = (): string => dataPathOf(context);
-  return new MemberBackups({
+  const backups: MemberBackups = new MemberBackups({
     ...context.backupTools,
     work: context.work,
     jobs: context.jobs,
@@ -143,7 +147,9 @@ function memberBackups(context: MemberContext, { process, released, backupsChang
       const isAdopted = facts.kind === 'running' && facts.adopted;
       return Boolean(context.machine?.mark || (context.machine?.mayBeCopy && !isAdopted));
     },
+    mayBeOutdated: () => isWithheld() || backups.facts.backup?.comparison?.state === 'pending',
     unlocked: () => process.observer.poke(),
     released,
   });
+  return backups;
 }

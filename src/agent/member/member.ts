@@ -126,6 +126,7 @@ export class Member {
       resources: this.monitoring.resources,
       released: () => this.reload(true),
       backupsChanged: () => this.#histories.look(),
+      isWithheld: () => this.#withholding !== null,
     });
     const { observer } = this.process;
     this.commands = new MemberCommands({

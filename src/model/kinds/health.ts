@@ -40,6 +40,7 @@ export const MEMBER_CAUSES = [
   'Unresponsive',
   'Partitioned',
   'ConfigServersUnreachable',
+  'MemberNameLost',
   'NotReplicating',
   'Lagging',
   'AgentNotConnected',

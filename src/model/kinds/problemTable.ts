@@ -87,6 +87,7 @@ const HEALTH = group({ source: 'Health', category: 'Availability', severity: 'wa
   Unresponsive: 'A process runs, but does not answer.',
   Partitioned: 'A member cannot reach its peers.',
   ConfigServersUnreachable: 'A router cannot reach the config servers.',
+  MemberNameLost: "A member's name no longer leads to it, as after its host was renamed or got a new address.",
   NotReplicating: 'A member is neither a primary nor a working secondary.',
   Lagging: 'A secondary has not caught up.',
   AgentNotConnected: 'An agent does not report, but other members still reach its member.',
@@ -257,7 +258,6 @@ const OTHER_FAULTS = group({ source: 'List', category: 'Security', severity: 'wa
   ListensPublicly: ['A member without a public route still listens on a public address.', { source: 'Exposed' }],
   ListensOnAllAddresses: ["Members listen on more than their hosts' declared addresses.", { source: 'Warning', alert: 'UnsafeSetting', delay: 10 * MINUTE }],
   AddressNotOnHost: ["A member's address is on no interface of its host, and the member may be unreachable.", { category: 'Availability', severity: 'info' }],
-  MemberNameLost: ["A member's name no longer leads to it, as after its host was renamed or got a new address.", { category: 'Availability' }],
   RouteUnavailable: ['A public route cannot be opened.', { source: 'Exposed', reason: 'ExposureUnavailable' }],
   ExposureDeferred: ['A change of spec.exposure waits for a maintenance window.', { source: 'Exposed', reason: 'MaintenanceWindow', severity: 'info' }],
 });

@@ -36,6 +36,8 @@ export interface BackupMember {
   readonly endSampling: () => Promise<void>;
   /** The machine is a copy of the host, or may turn out to be one. */
   readonly mayBeCopy?: () => boolean;
+  /** The member is being compared with its storage, or is being stopped for the result. */
+  readonly mayBeOutdated?: () => boolean;
   /** Called when an `fsyncLock` has been released. */
   readonly unlocked: () => void;
   /** Called when a method no longer keeps mongod stopped. */

@@ -1,5 +1,4 @@
 /** The problems of members that listen on more or on other addresses than the user has declared. */
-import { formatList } from '../../../base/units.ts';
 import { manual, patchSpec, type Remedy } from '../../../model/remedies/remedy.ts';
 import {
   elsewhereText,
@@ -8,7 +7,7 @@ import {
   undeclaredText,
 } from '../changes/exposure/listening.ts';
 import { restartBlock } from '../changes/rollout/availability.ts';
-import { type MemberView, peerReportingDown, primaryReportOf } from '../core/interpret.ts';
+import { peerReportingDown } from '../core/interpret.ts';
 import { membersIn } from '../core/memberIndex.ts';
 import { needsConfig } from '../core/pendingChange.ts';
 import type { PlannerInput } from '../core/planner.ts';
@@ -17,32 +16,7 @@ import { type ProblemDraft, problem } from '../core/problems.ts';
 export const listeningProblems = (input: PlannerInput): readonly ProblemDraft[] => [
   ...wideProblems(input),
   ...elsewhereProblems(input),
-  ...input.all.flatMap((view) => nameProblems(input, view)),
 ];
-
-function nameProblems({ all }: PlannerInput, { member, facts }: MemberView): readonly ProblemDraft[] {
-  if (facts?.unrecognized === undefined) return [];
-  const { name, address, host, replicaSet } = member;
-  const { resolvesTo } = facts.unrecognized;
-  const result =
-    resolvesTo.length === 0
-      ? 'does not resolve'
-      : `leads to ${formatList(resolvesTo)}, and not to the member,`;
-  const replace: Remedy = {
-    action: 'ReplaceMember',
-    member: name,
-    description: `if ${address} is gone permanently, replace ${name}`,
-  };
-  const draft = problem(
-    'MemberNameLost',
-    `${name} has its data, but cannot join its replica set, because ${address} ${result} on host ${host}`,
-    manual(
-      `let ${address} lead to host ${host} again, in the DNS or in /etc/hosts; the member then recovers by itself`,
-    ),
-    ...(primaryReportOf(membersIn(all, replicaSet)) === null ? [] : [replace]),
-  );
-  return [{ ...draft, subject: name }];
-}
 
 /**
  * Reports members whose declared address is on no interface. Behind NAT that is normal, so it counts

@@ -5,6 +5,7 @@ import { DAY } from '../../../base/units.ts';
 import { nextDirectory, parseDirectory } from '../../../protocol/backupDirectory.ts';
 import type { ComparisonFacts } from '../../../protocol/comparison.ts';
 import { EPOCH_STEP } from '../../../protocol/dataDirectory.ts';
+import type { MemberFacts } from '../../../protocol/facts.ts';
 import { planSequential } from '../plan.ts';
 import { ACCEPT_DATA_LOSS, missingDataProblems } from '../protection/backup/catalog/missingData.ts';
 import { queueReason } from '../protection/backup/queue.ts';
@@ -102,19 +103,37 @@ test('an agent of the previous release is not asked to stop its member, and the 
   expect(blocks[0]?.detail).toContain('orders-0 accepts writes');
 });
 
-test.each([
-  ['before the search', false, 1, []],
-  ['after the search', true, 1, []],
-  ['unless the missing writes have a later term', true, 99, ['StartedOutdated']],
-])(
-  "a copy's report does not stop the host that returns with all the writes, %s",
-  (_, isSearched, term, expected) => {
-    const db = reporting({ lostWrites: { term, lastAt: 5000 } });
-    const comparison = { location: `/main/${db.state.backupPrefix}`, state: 'done' } as const;
+test.each(['before', 'after'])(
+  "a copy's report does not stop the host, which returns without the copy's mark %s the search",
+  (when) => {
+    const db = new Archived();
+    const directory = db.state.backupPrefix;
+    const report = (facts: Partial<MemberFacts>): void => {
+      db.observed = {};
+      const volume = { id: 'volume', totalBytes: 1e12, freeBytes: 1e12 };
+      const members = db
+        .scene()
+        .observed.members.map((each) => ({ ...each, facts: { ...each.facts!, volume, ...facts } }));
+      db.observed = { members };
+    };
+    const comparison = { location: `/main/${directory}`, state: 'done', ...LOST } as const;
+    report({ database: null, withheld: { code: 'Outdated', message: '', comparison } });
     expect(codes(db)).toEqual(['StartedOutdated']);
-    if (isSearched) db.perform();
-    db.pbm = { ...db.pbm, 'orders-0': { ...db.pbm['orders-0'], comparison } };
-    expect(codes(db)).toEqual(expected);
-    if (expected.length === 0) expect(kindsOf(db)).not.toContain('withholdData');
+    if (when === 'after') db.perform();
+    expect(db.state.backupPrefix === directory).toBe(when === 'before');
+    const lost = {
+      kind: 'exited',
+      since: 0,
+      exitCode: null,
+      signal: null,
+      failures: 1,
+      nextStartAt: 1,
+      message: '',
+    } as const;
+    report({ database: null, process: { ...lost, code: 'VolumeNotFound' } });
+    expect(codes(db)).toEqual(['StartedOutdated']);
+    report({});
+    expect([codes(db), db.state.backupPrefix]).toEqual([[], directory]);
+    expect(kindsOf(db)).not.toContain('withholdData');
   },
 );

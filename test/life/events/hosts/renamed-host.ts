@@ -20,7 +20,12 @@ export default {
     try {
       scenario.say(`${SHARED_HOST} boots, and its name does not resolve`);
       site.startAgents([SHARED_HOST]);
-      await untilNamed(scenario, other, 'MemberNameLost', /default\/other is/);
+      await untilNamed(
+        scenario,
+        other,
+        'MemberNameLost',
+        /other-0 has a hostname that no longer leads to it/,
+      );
       await sleep(10 * SECOND);
       for (const subject of [shop, other]) checkNoLossAdvised(subject);
     } finally {

@@ -75,6 +75,7 @@ export interface ArchiveMember {
   readonly client: (peer?: string) => MongoClient;
   /** Present while the member has several archives. */
   readonly shared: () => SharedReads | undefined;
+  readonly mayBeOutdated?: () => boolean;
   readonly changed: () => void;
   readonly log: Log;
 }
@@ -389,6 +390,7 @@ export class Archiver {
       ...(!role.isPrimary && !this.#goal.soleUploader && { primary: this.#primary(role) }),
       readConcern: 'majority',
       shared: this.#member.shared(),
+      mayBeOutdated: this.#member.mayBeOutdated,
       continuesRestore: this.#goal.continuesRestore === true,
       sharded,
       until,

@@ -25,6 +25,8 @@ interface Upload extends Reading {
   readonly sharded: boolean;
   /** As in `ArchiveGoal`. */
   readonly continuesRestore?: boolean;
+  /** The member may turn out to have outdated data, which must not become the archive's latest timeline. */
+  readonly mayBeOutdated?: (() => boolean) | undefined;
   readonly meter?: WriteRateMeter;
   /** Called after each segment. Returns whether to continue. */
   readonly uploaded: (segment: Segment) => Promise<boolean>;
@@ -88,7 +90,7 @@ export async function uploadOplog(upload: Upload): Promise<void> {
   const { tip } = writer;
   if (!beginsHistory && (await continueTimeline(upload))) return;
   await writer.listAll(files);
-  if (writer.tip?.key !== tip?.key) return;
+  if (writer.tip?.key !== tip?.key || (tip && !beginsHistory && upload.mayBeOutdated?.())) return;
   const first = beginsHistory ? await findHistoryStart(member, until) : null;
   const start = first?.after ?? (await findPosition(member, until));
   if (start !== null) await beginTimeline(upload, start);

@@ -38,6 +38,7 @@ export function causeOf(
     return 'AgentNotConnected';
   const failure = failureOf(view);
   if (view.facts === null) return failure?.persistent ? failure.cause : 'HostUnreachable';
+  if (view.facts.unrecognized) return 'MemberNameLost';
   if (failure !== null) return failure.cause;
   if (isSeeding(view.member)) return 'InitialSync';
   if (isStopping(view)) return 'Restarting';

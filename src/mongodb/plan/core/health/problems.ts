@@ -1,4 +1,5 @@
 /** The entries of `status.problems` for a database's health. */
+import { formatList } from '../../../../base/units.ts';
 import {
   type Health,
   type HealthProblem,
@@ -9,7 +10,7 @@ import { codeFor, type HealthCode } from '../../../../model/kinds/problemTable.t
 import type { CrashStatus } from '../../../../model/kinds/statusProblem.ts';
 import { isLimitName } from '../../../../model/mongodb/limits.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
-import type { MemberView } from '../interpret.ts';
+import { type MemberView, primaryReportOf } from '../interpret.ts';
 import { crashOf, failureOf, readLog } from '../memberFailure.ts';
 import { membersIn } from '../memberIndex.ts';
 import type { ProblemDraft } from '../problems.ts';
@@ -26,6 +27,8 @@ const CRASH_CAUSES: readonly HealthProblem['cause'][] = [
   'ProcessExited',
 ];
 const MAX_CRASHES = 3;
+/** No other advice mentions these causes, and the members would fail again after it. */
+const ALWAYS_ADVISED: readonly HealthProblem['cause'][] = ['MemoryExhausted', 'MemberNameLost'];
 
 interface Managed {
   readonly desired: Desired;
@@ -43,9 +46,8 @@ export function healthProblems(
 ): readonly ProblemDraft[] {
   const faults = problems.filter(({ expected }) => !expected);
   const mostUrgent = hasBetterAdvice ? undefined : (faults.find(isMemberProblem) ?? faults[0]);
-  // No other advice mentions memory, and the members would hang again after it.
   const isAdvised = (fault: HealthProblem): boolean =>
-    (fault === mostUrgent && fault.cause !== 'RestoreFailed') || fault.cause === 'MemoryExhausted';
+    (fault === mostUrgent && fault.cause !== 'RestoreFailed') || ALWAYS_ADVISED.includes(fault.cause);
   return problems.map((fault) => {
     const { cause, message, ...details } = fault;
     const crashes = crashesOf(fault, cluster?.all ?? []);
@@ -91,6 +93,7 @@ function remediesOf({ cause, members: [member] }: HealthProblem, cluster: Manage
   // InitialSyncFailed, or the block about the later data, has the remedies.
   if (view.database?.syncFailures || cause === 'DataWithheld') return [];
   if (cause === 'MemoryExhausted') return [exhaustionRemedy(cluster.desired, view)];
+  if (cause === 'MemberNameLost') return lostNameRemedies(cluster.all, view);
   if (cause === 'DiskHanging') return hangingDiskRemedies(cluster.all, view);
   if (cause === 'AgentStarved')
     return [manual(`reduce the load on the host of ${member}, or give its agent more CPU time and memory`)];
@@ -101,6 +104,18 @@ function remediesOf({ cause, members: [member] }: HealthProblem, cluster: Manage
     ...(isLimitName(limit) ? limitRemedies(cluster.desired, view, limit) : []),
     readLog(member, `read the log of ${member} for the cause`, failureOf(view)?.crashedAt ?? crash?.at),
   ];
+}
+
+function lostNameRemedies(all: readonly MemberView[], { member, facts }: MemberView): readonly Remedy[] {
+  const { name, address, host, replicaSet } = member;
+  const { resolvesTo = [] } = facts?.unrecognized ?? {};
+  const result = resolvesTo.length === 0 ? 'does not resolve' : `leads to ${formatList(resolvesTo)}`;
+  const correct = manual(
+    `correct the DNS or /etc/hosts, because ${address} ${result} on host ${host}; ${name} has its data, and then recovers by itself`,
+  );
+  if (primaryReportOf(membersIn(all, replicaSet)) === null) return [correct];
+  const description = `if the name ${address} is gone permanently, replace ${name}`;
+  return [correct, { action: 'ReplaceMember', member: name, description }];
 }
 
 function hangingDiskRemedies(all: readonly MemberView[], view: MemberView): readonly Remedy[] {

@@ -30,6 +30,7 @@ const PREDICATES: Readonly<Record<MemberCause, readonly [string, string?]>> = {
   Unresponsive: ['does not respond', 'do not respond'],
   Partitioned: ['has lost contact with other members', 'have lost contact with other members'],
   ConfigServersUnreachable: ['cannot reach the config servers'],
+  MemberNameLost: ['has a hostname that no longer leads to it', 'have hostnames that no longer lead to them'],
   NotReplicating: ['is not replicating', 'are not replicating'],
   Lagging: ['has not caught up with the primary', 'have not caught up with the primary'],
   AgentNotConnected: ['has no connected agent', 'have no connected agents'],

@@ -437,6 +437,8 @@ export interface EarlierData {
   readonly outdated?: OutdatedData;
   /** The members stay stopped until a user chooses. Absent if Belay 0.8.0 has found the outdated data, and has let it serve. */
   readonly holds?: true;
+  /** The member whose own agent has found the outdated data, with its epoch and the directory of the backups at that time. */
+  readonly found?: { readonly member: string; readonly epoch: number; readonly directory: string };
 }
 
 /** A directory with later data. In the database's own, a backup has that data if it begins `before` one time and `reaches` another. */

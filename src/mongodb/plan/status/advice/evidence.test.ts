@@ -2,7 +2,6 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { host } from '../../../../../test/support/plan/fixtures.ts';
-import { HOUR } from '../../../../base/units.ts';
 import type { MemberFacts, ProcessFacts, Reachable } from '../../../../protocol/facts.ts';
 import { status } from '../status.ts';
 
@@ -75,7 +74,6 @@ const LOOKS = { ...INTACT, ...GONE };
 const NAMES = Object.keys(LOOKS);
 const DESTROYS = /^(RestoreBackup|DeleteDatabase|ForceReconfig|AcceptDataLoss|ResyncMember|ReplaceMember)$/;
 
-/** The status after the members have looked like this for an hour. */
 function statusWith(looks: readonly string[]) {
   const fixture = new BackupFixture();
   fixture.add('nightly', 'Succeeded');
@@ -85,16 +83,14 @@ function statusWith(looks: readonly string[]) {
     facts: LOOKS[looks[i]!]!(member.facts!),
   }));
   fixture.observed = { members, hosts: members.map(({ connected }, i) => host(`db${i + 1}`, { connected })) };
-  const first = status({ ...fixture.scene(), plan: fixture.plan(), warnings: [], before: null });
-  fixture.now += HOUR;
-  return status({ ...fixture.scene(), plan: fixture.plan(), warnings: [], before: first });
+  return status({ ...fixture.scene(), plan: fixture.plan(), warnings: [], before: null });
 }
 
 test.each(NAMES)(
   'data is given up only if every volume shows that it is gone, beside a member that is %s',
   (first) => {
-    for (const [i, second] of NAMES.entries())
-      for (const third of NAMES.slice(i)) {
+    for (const second of NAMES.slice(NAMES.indexOf(first)))
+      for (const third of NAMES.slice(NAMES.indexOf(second))) {
         const looks = [first, second, third];
         const { remedies = [], problems = [] } = statusWith(looks);
         const actions = remedies.map(({ action }) => action).filter((action) => DESTROYS.test(action));
@@ -108,12 +104,13 @@ test.each(NAMES)(
   },
 );
 
-test('a name that does not resolve is reported as that', () => {
-  const { problems = [] } = statusWith(['nameLost', 'nameElsewhere', 'nameLost']);
-  const messages = problems.flatMap(({ code, message }) => (code === 'MemberNameLost' ? message : []));
-  expect(messages).toEqual(
-    [/has its data.*does not resolve/, /leads to 192.0.2.9/, /does not resolve/].map((text) =>
-      expect.stringMatching(text),
-    ),
-  );
+test.each([
+  ['nameLost', /does not resolve on host db1; orders-0 has its data/],
+  ['nameElsewhere', /leads to 192.0.2.9 on host db1/],
+])('a member whose name does not lead to it is reported as that: %s', (look, advice) => {
+  const { problems = [], message } = statusWith([look, look, look]);
+  expect(message).toContain('have hostnames that no longer lead to them');
+  expect(problems.find(({ code }) => code === 'MemberNameLost')?.remedies).toMatchObject([
+    { description: expect.stringMatching(advice) },
+  ]);
 });

@@ -7,14 +7,14 @@ import { decideServing, unchosenWrites } from '../../../../../protocol/serving.t
 import { forksOf, isForking } from '../../../core/activity/forks.ts';
 import { lastRestoreOf, restoreStopsBackups } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
-import { type MemberView, primaryOf } from '../../../core/interpret.ts';
+import { primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import type { State } from '../../../core/types.ts';
 import { backedUpSets } from '../state.ts';
-import type { BackupRequest, OutdatedData } from '../types.ts';
+import type { BackupRequest, EarlierData, OutdatedData } from '../types.ts';
 import { allStoredBackups } from './backups.ts';
-import { withNewHistory } from './histories.ts';
+import { withDirectory } from './histories.ts';
 import { timeOf } from './restorePoints.ts';
 
 const isCurrent = ({ backupPrefix }: State, { location }: ComparisonFacts): boolean =>
@@ -77,30 +77,30 @@ export function outdatedDataIn(state: State, comparisons: readonly LaterWrites[]
 }
 
 /**
- * Whether the record came from a copy of a host, which had connected while the host's own agent was away. A primary then has the
- * term of the missing writes, and has found all of the directory in its oplog.
+ * Whether the member whose agent has found the outdated data now runs without that agent's mark. The mark is in the data directory,
+ * so it was on another disk: that of a copy of the host, which had connected while the host's own agent was away.
  */
-function isRefuted(input: PlannerInput, { directories, term = 0 }: OutdatedData): boolean {
-  if (input.all.some(({ facts }) => facts === null || facts.withheld?.comparison)) return false;
-  const primaries = backedUpSets(input).flatMap(({ name }) => primaryOf(viewsOfSet(input, name)) ?? []);
-  const hasEverything = ({ facts }: MemberView): boolean => {
-    const { comparison } = facts?.backup ?? {};
-    if (comparison?.state !== 'done' || comparison.lostWrites || comparison.laterDirectories) return false;
-    return directories.every(({ directory }) => comparison.location.endsWith(`/${directory}`));
-  };
-  return primaries.every(hasEverything) && primaries.some(({ database }) => (database?.term ?? -1) >= term);
+function wasFoundOnCopy({ all }: PlannerInput, found: NonNullable<EarlierData['found']>): boolean {
+  const { member, facts } = all.find((view) => view.member.name === found.member) ?? {};
+  // A restore that has failed has left the mark behind too.
+  if ((member?.data?.epoch ?? 0) !== found.epoch) return false;
+  return facts?.volume != null && facts.withheld === undefined && facts.process.kind !== 'exited';
 }
 
-/** The record stays until a user restores the later data or accepts its loss. */
+/** The record stays until a user restores the later data or accepts its loss. A member that is outdated too finds that again. */
 export function recordOutdatedData(input: PlannerInput): State {
-  const { state } = input;
-  if (restoreStopsBackups(state) || isForking(state)) return state;
-  const { earlierData, ...withoutRecord } = state;
-  if (earlierData?.holds && earlierData.outdated && isRefuted(input, earlierData.outdated))
-    return earlierData.missing ? withNewHistory(state, 'continued', input.now) : withoutRecord;
-  if (earlierData?.holds) return state;
-  const outdated = outdatedDataIn(state, [...comparisonsOf(input), ...withheldWrites(input)]);
-  return outdated === null ? state : { ...state, earlierData: { outdated, holds: true } };
+  const { earlierData, ...withoutRecord } = input.state;
+  if (restoreStopsBackups(input.state) || isForking(input.state)) return input.state;
+  if (earlierData?.found && wasFoundOnCopy(input, earlierData.found))
+    return withDirectory(withoutRecord, earlierData.found.directory);
+  if (earlierData?.holds) return input.state;
+  const outdated = outdatedDataIn(input.state, [...comparisonsOf(input), ...withheldWrites(input)]);
+  if (outdated === null) return input.state;
+  const member = input.all.find(({ facts }) => facts?.withheld?.comparison)?.member;
+  const found = member && {
+    found: { member: member.name, epoch: member.data?.epoch ?? 0, directory: input.state.backupPrefix },
+  };
+  return { ...input.state, earlierData: { outdated, holds: true, ...found } };
 }
 
 /** The backup's range ends at `end` because the members lost its last writes, and not because the archive has a gap. */
