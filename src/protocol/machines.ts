@@ -4,8 +4,7 @@ import type { z } from 'zod';
 import { MINUTE, type Millis, SECOND } from '../base/units.ts';
 import type { HostWarning } from './facts.ts';
 import { flag, list, number, object, text } from './schema.ts';
-
-export const DUPLICATE_HOST = 'DuplicateHost';
+import { DUPLICATE_HOST } from './serving.ts';
 
 /** What an agent says of the machine on which it runs. */
 export const machineFacts = object({

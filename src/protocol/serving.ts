@@ -8,13 +8,14 @@ import { parseDirectory } from './backupDirectory.ts';
 import { comparisonFacts, type LaterWrites } from './comparison.ts';
 import { isLaterHistory, type LastRestore } from './dataDirectory.ts';
 import { hasMissedFork, SUPERSEDED } from './fork.ts';
-import { DUPLICATE_HOST } from './machines.ts';
 import { object, text, type UnionOf } from './schema.ts';
 
 /** The database has no copy of the later history on its volumes, so a user must choose between the two. */
 export const OUTDATED = 'Outdated';
 /** A restore has replaced the member's data on its peers. The released code is that of any data which is not the member's. */
 export const REPLACED = 'ForeignData';
+/** The member's machine is a copy of its host, and `chooseMachine` has kept the other. */
+export const DUPLICATE_HOST = 'DuplicateHost';
 
 const withholdingCode = z.enum([DUPLICATE_HOST, SUPERSEDED, OUTDATED, REPLACED]);
 export type WithholdingCode = z.output<typeof withholdingCode>;

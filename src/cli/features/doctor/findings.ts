@@ -9,7 +9,7 @@ import { needsAttention, nextSteps, nextStepText, summarize } from '../../../mod
 import { manualUpdate } from '../../../model/kinds/patches.ts';
 import { AGENT_TOO_OLD } from '../../../protocol/agentVersion.ts';
 import { CLOCK_WRONG } from '../../../protocol/clocks.ts';
-import { DUPLICATE_HOST } from '../../../protocol/machines.ts';
+import { DUPLICATE_HOST } from '../../../protocol/serving.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { inLine } from '../../core/output.ts';
 import { actionNames, namesText, staleText, waiting } from '../maintenance/display.ts';

@@ -4,7 +4,7 @@ import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { manual } from '../../../model/remedies/remedy.ts';
 import { AGENT_TOO_OLD, tooOldAgent } from '../../../protocol/agentVersion.ts';
 import { CLOCK_WRONG } from '../../../protocol/clocks.ts';
-import { DUPLICATE_HOST } from '../../../protocol/machines.ts';
+import { DUPLICATE_HOST } from '../../../protocol/serving.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/mode.ts';
 import { migrationProblems, shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
