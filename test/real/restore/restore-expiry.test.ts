@@ -126,3 +126,47 @@ test('a clone of the latest data expires documents, and so does one of an earlie
   await cloned('latest', { database: 'orders' });
   await cloned('plain', { backup: 'without-ttl' });
 });
+
+test('a collection under its own name keeps its TTL, unless expiry is paused', async () => {
+  const back = async (...options: string[]): Promise<string> => {
+    await db.withClient((client) => client.db('shop').dropCollection('sessions'));
+    const names = ['--collection', 'shop.sessions', '--as', 'shop.sessions'];
+    return stack.run('restore', 'create', 'orders', '--backup', 'snapshot', ...names, ...options);
+  };
+  expect(await back('--pause-expiry')).toContain('left out 1 TTL');
+  await setTimeout(OBSERVE_MILLIS);
+  expect(await sessions(db)).toBe(2);
+  expect(await back()).toContain('a TTL deletes 2 documents of shop.sessions at once');
+  await expect.poll(() => sessions(db), { timeout: stack.patience }).toBe(0);
+  await db.delete();
+});
+
+test('the shards of a clone keep the expired measurements of a time series collection', async () => {
+  const sizes = { shardCount: 1, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
+  const spec = {
+    type: 'ShardedCluster',
+    version: SPEC.version,
+    ...sizes,
+    maintenance: { interruption: 'Allowed' },
+    shard: { additionalMongodConfig: SPEC.additionalMongodConfig },
+  };
+  const source = await Database.create(stack, 'events', {
+    ...spec,
+    backup: { storage: 'disk', schedules: [] },
+  });
+  await source.commandOn(await source.member({ role: 'shard' }), {
+    setParameter: 1,
+    ttlMonitorEnabled: false,
+  });
+  await source.withClient(async (client) => {
+    const options = { timeseries: { timeField: 'at' }, expireAfterSeconds: 60 };
+    const collection = await client.db('shop').createCollection('sessions', options);
+    await collection.insertMany([{ at: new Date(1e12) }, { at: new Date(1e12) }]);
+  });
+  await stack.run('backup', 'create', 'events', '--name', 'cluster', '--type', 'snapshot');
+  const copy = await clone(stack, 'events-copy', { ...spec, dataSource: { backup: 'cluster' } });
+  expect(await copy.ready()).toMatchObject({ expiryPaused: true });
+  await setTimeout(OBSERVE_MILLIS);
+  expect(await sessions(copy)).toBe(2);
+  await resume(copy);
+}, 600_000);
