@@ -448,11 +448,11 @@ test('an agent older than the previous release is refused, and named until it is
   const connectOldAgent = async (): Promise<void> => {
     const ws = new WebSocket(`${control.url.replace('https', 'wss')}/agent/v1`, { ca: ca.caPem, key, cert });
     await once(ws, 'open');
-    const host = { name: 'host-a', agentVersion: '0.6.0' };
-    ws.send(JSON.stringify({ t: 'hello', v: PROTOCOL_VERSION, session: 'x', host, members: [] }));
+    const host = { name: 'host-a', agentVersion: '0.7.0' };
+    ws.send(JSON.stringify({ t: 'hello', v: 1, session: 'x', host, members: [] }));
     const [code, reason] = await once(ws, 'close');
     expect([code, String(reason)]).toEqual([CLOSE.refused, expect.stringContaining('older than')]);
-    expect([control.agents.hosts(), control.agents.refusedVersion('host-a')]).toEqual([[], '0.6.0']);
+    expect([control.agents.hosts(), control.agents.refusedVersion('host-a')]).toEqual([[], '0.7.0']);
   };
   await connectOldAgent();
   clock.advance(REFUSAL_LIFETIME);

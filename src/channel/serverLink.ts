@@ -196,12 +196,8 @@ export class AgentLink {
 
   #greet(message: Hello): void {
     const { host, hello } = this.#options;
-    if (message.v !== PROTOCOL_VERSION && message.v !== PREVIOUS_PROTOCOL_VERSION)
-      throw protocolError(
-        `protocol version ${message.v} is unknown; upgrade the control plane before its agents`,
-      );
     if (message.host.name !== host) throw protocolError('host.name does not match the certificate');
-    // The version is checked first, because the rest of an old agent's hello may no longer be valid.
+    // The agent's version is checked first, because an old agent's protocol version and the rest of its hello may no longer be valid.
     const agentVersion = decode(text, message.host.agentVersion, 'host.agentVersion');
     if (isAgentTooOld(agentVersion)) {
       this.#options.refused(agentVersion);
@@ -211,6 +207,10 @@ export class AgentLink {
       );
       return;
     }
+    if (message.v !== PROTOCOL_VERSION && message.v !== PREVIOUS_PROTOCOL_VERSION)
+      throw protocolError(
+        `protocol version ${message.v} is unknown; upgrade the control plane before its agents`,
+      );
     const state = readHello(message);
     this.#cancelHello();
     this.#greeted = true;
