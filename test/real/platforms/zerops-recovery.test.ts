@@ -106,7 +106,8 @@ isolated('recovery on Zerops', import.meta.filename, () => {
     expect(await again.blocked('DataSourceUnavailable')).toContain('has earlier data');
     const { remedies = [], members } = (await again.status()) as MongoDBStatus;
     expect(members.flatMap(({ state }) => state ?? [])).not.toContain('PRIMARY');
-    await stack.run(...(remedies[0]?.command ?? '').split(' ').slice(1), '--yes');
+    const { command = '' } = remedies.find(({ action }) => action === 'RestoreBackup') ?? {};
+    await stack.run(...command.split(' ').slice(1), '--yes');
     await again.ready();
     await stack.untilPhase('again-app', 'Ready', 'default', 'mongodbusers');
     expect(await again.countWrites()).toBe(1);
