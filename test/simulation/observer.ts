@@ -50,7 +50,8 @@ export function readDatabase(
     term: mayRead && initiated ? machine.term : null,
     writablePrimary: mongod.writable,
     primary: primaryHost(mongod),
-    peers: mayRead && config !== null ? peers(mongod, config, lags, now) : [],
+    // replSetGetStatus fails on a member that its configuration does not list.
+    peers: mayRead && config !== null && mongod.state !== 'REMOVED' ? peers(mongod, config, lags, now) : [],
     config: authenticated && config !== null ? plainConfig(config) : null,
     ...(primaryHost(mongod) === null && data.last.op !== null && { lastAppliedAt: data.last.wall }),
     initialSyncPercent: machine.initialSync === null ? null : 50,

@@ -56,8 +56,9 @@ describe('the invariants hold', { timeout: 120_000 }, () => {
   test.each([1, 2, 3])('S2 S13 A8.2 for shards that restart in parallel, seed %i', (seed) =>
     expectToPass(seed, 'parallel'),
   );
-  test.each([4, 6, 7, 25, 33, 73, 114])('HISTORY for a site and old volumes that return, seed %i', (offset) =>
-    expectToPass(1_000_000_000 + offset, 'returning'),
+  test.each([4, 6, 7, 25, 33, 73, 114, 1457, 100_000_205])(
+    'HISTORY for a site and old volumes that return, seed %i',
+    (offset) => expectToPass(1_000_000_000 + offset, 'returning'),
   );
   test.each(REGRESSION_SEEDS)('for regression seed $seed: $found', ({ seed, kind = 'replicaSets' }) =>
     expectToPass(seed, kind),
