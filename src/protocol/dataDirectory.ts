@@ -75,3 +75,16 @@ export const STILL_DROPPING = 'StillDropping';
 
 /** Whether a restore lies between these election terms. Every restore raises the term to its epoch. */
 export const isLaterHistory = (from: number, to: number): boolean => to - from >= EPOCH_STEP / 2;
+
+/** A symbolic link or a mount point through which a data directory reaches files outside its volume. */
+export const outsidePart = object({
+  /** Relative to the data directory. Empty for the data directory itself. */
+  name: text,
+  kind: z.enum(['link', 'mount']),
+  /** The path without links. */
+  target: text,
+});
+export type OutsidePart = z.output<typeof outsidePart>;
+
+export const outsideText = ({ name, kind, target }: OutsidePart): string =>
+  `${name || 'the data directory'} is ${kind === 'link' ? `a link to ${target}` : 'a mount point'}`;

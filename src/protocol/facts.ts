@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { TLS_MODES } from '../model/kinds/security.ts';
 import { backupFacts } from './backups.ts';
 import { compactionReport } from './compaction.ts';
-import { dataFacts } from './dataDirectory.ts';
+import { dataFacts, outsidePart } from './dataDirectory.ts';
 import { diskFacts } from './disk.ts';
 import { expiryFacts } from './expiry.ts';
 import { exposureFacts, type Horizons, listeningFacts } from './exposure.ts';
@@ -304,6 +304,15 @@ const volumeFacts = object({
   usedBytes: number.exactOptional(),
   /** Whether the data files can be cloned. Absent until a probe has answered. */
   reflinks: flag.exactOptional(),
+  /** Present if links or mount points lead to the database's files. The space above is that of the data directory's own disk. */
+  outside: object({
+    /** The first few. */
+    parts: list(outsidePart),
+    /** The share of `usedBytes` that is behind them. */
+    bytes: number,
+    /** The free space for a new data directory. */
+    volumeFreeBytes: number,
+  }).exactOptional(),
 });
 export type VolumeFacts = z.output<typeof volumeFacts>;
 

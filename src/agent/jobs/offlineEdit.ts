@@ -1,6 +1,6 @@
 /** Changes a member's data files with a temporary mongod, before the member starts on them. */
 
-import { existsSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { MongoClient } from 'mongodb';
 import { GIB, MINUTE, type Millis } from '../../base/units.ts';
@@ -9,7 +9,7 @@ import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { makeFolder } from '../../system/files.ts';
 import { whileProgressing } from '../../system/progress.ts';
 import type { Mode } from './scratchConfig.ts';
-import { dataPathOf, killOrphans, withMongod } from './scratchMongod.ts';
+import { killOrphans, withMongod } from './scratchMongod.ts';
 
 const STALL_LIMIT: Millis = 5 * MINUTE;
 
@@ -19,6 +19,8 @@ interface OfflineEdit {
   readonly dataPath: string;
   /** For the socket, configuration and log of the temporary mongod. */
   readonly directory: string;
+  /** No member runs on these files again, so another member may be using the targets of their links. */
+  readonly isPreserved?: boolean;
   readonly altersTables?: boolean;
   readonly parameters?: Mode['parameters'];
   readonly signal: AbortSignal;
@@ -26,14 +28,14 @@ interface OfflineEdit {
 
 /** Does nothing if there are no data files. */
 export async function editOffline(
-  { member, mongod, dataPath, directory, altersTables = false, parameters = {}, signal: closed }: OfflineEdit,
+  { member, mongod, dataPath, directory, signal: closed, ...options }: OfflineEdit,
   edit: (client: MongoClient, advance: () => void) => Promise<unknown>,
 ): Promise<void> {
   if (!existsSync(join(dataPath, 'WiredTiger.turtle'))) return;
   killOrphans([directory]);
   makeFolder(directory);
-  rmSync(dataPathOf({ directory }), { force: true });
-  symlinkSync(dataPath, dataPathOf({ directory }));
+  const { altersTables = false, parameters = {}, isPreserved = false } = options;
+  const mode = { altersTables, parameters, dataPath, isMemberData: !isPreserved };
   const measures = new Set<() => number>();
   const measure = (): string => [...measures].map((read) => read()).join();
   const context = {
@@ -47,7 +49,6 @@ export async function editOffline(
   };
   await whileProgressing(
     { what: 'mongod', limit: STALL_LIMIT, measure, signal: closed, grace: MINUTE },
-    ({ signal, advance }) =>
-      withMongod({ ...context, signal }, { altersTables, parameters }, (client) => edit(client, advance)),
+    ({ signal, advance }) => withMongod({ ...context, signal }, mode, (client) => edit(client, advance)),
   );
 }

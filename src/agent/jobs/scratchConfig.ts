@@ -107,6 +107,10 @@ export interface Mode {
   readonly confidential?: boolean;
   /** Turns on the journal for each table, as an ordinary standalone does. */
   readonly altersTables?: boolean;
+  /** The files to open, if they are not those in the job's directory. */
+  readonly dataPath?: string;
+  /** They are the files of a stopped member, whose own mongod follows their links too. */
+  readonly isMemberData?: boolean;
 }
 
 function parametersOf(context: MongodContext, mode: Mode, inherited: Loose, budget: Bytes): Loose {

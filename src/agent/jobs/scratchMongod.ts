@@ -18,6 +18,7 @@ import { dropClient } from '../core/database/mongo.ts';
 import { signal as sendSignal } from '../core/process/launch.ts';
 import type { MongodContext } from './context.ts';
 import { KILL_LIMIT } from './limits.ts';
+import { requireOwnFiles } from './ownFiles.ts';
 import { configOf, LOG_FILE, type Mode, noteMissingParameter, OWN_ADDRESS } from './scratchConfig.ts';
 import { exitFailure, lastLogLines, refusedParameter } from './scratchLog.ts';
 
@@ -54,6 +55,8 @@ export async function withMongod<T>(
   work: (client: MongoClient) => Promise<T>,
 ): Promise<T> {
   const { directory, signal } = context;
+  const dataPath = mode.dataPath ?? dataPathOf(context);
+  if (!mode.isMemberData) await requireOwnFiles(dataPath);
   signal.throwIfAborted();
   const log = logPathOf(context);
   const config = configOf(context, mode);
@@ -62,15 +65,11 @@ export async function withMongod<T>(
   const [program = '', ...args] = [...wrapper, context.mongod, '--config', configPathOf(directory)];
   const kills = oomKills('cgroup');
   const output = openSync(log, 'w', PRIVATE);
-  const child = spawn(
-    program,
-    [...args, '--dbpath', dataPathOf(context), ...(mode.restore ? ['--restore'] : [])],
-    {
-      cwd: directory,
-      stdio: ['ignore', output, output],
-      env: processEnvironment(context.environment),
-    },
-  );
+  const child = spawn(program, [...args, '--dbpath', dataPath, ...(mode.restore ? ['--restore'] : [])], {
+    cwd: directory,
+    stdio: ['ignore', output, output],
+    env: processEnvironment(context.environment),
+  });
   closeSync(output);
   let running = true;
   const gone = new AbortController();

@@ -17,6 +17,7 @@ import {
   discardDirectory,
   finishSwitch,
   keptPath,
+  prepareMove,
   readDataFacts,
   replacementMarker,
   switchDirectory,
@@ -78,6 +79,7 @@ export class MemberData {
     if (volume !== null && !sameOwner(volume.owner, service.owner)) return;
     if (this.mustSwitch(config)) {
       await killLockHolder(paths.data);
+      if (this.facts.directory !== goal.directory) await prepareMove(paths);
       await this.#disableReplacedPasswords(config, mongod, keptPath(paths, goal.directory));
       if (goal.preserve && this.facts.directory !== goal.directory)
         preserveData(paths, service.owner, clock.now(), goal.fork);

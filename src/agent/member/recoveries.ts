@@ -49,6 +49,7 @@ import {
   withLayoutOf,
 } from '../jobs/context.ts';
 import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from '../jobs/limits.ts';
+import { outsideWarning } from '../jobs/ownFiles.ts';
 import { JobRunner } from '../jobs/runner.ts';
 import { dataPathOf, killOrphans } from '../jobs/scratchMongod.ts';
 import { SpaceShortage } from '../jobs/space.ts';
@@ -397,8 +398,11 @@ export class Recoveries {
       | 'proof'
     >
   > {
-    if (job.kind === 'directory')
+    if (job.kind === 'directory') {
+      const warning = await outsideWarning(this.#volume.data);
+      if (warning !== null) context.warn(warning);
       return { ...(await prepareDirectory(context, job)), message: 'the data directory is prepared' };
+    }
     if (job.kind === 'seed')
       return {
         oplogFile: await prepareSeed(context, job, this.#options.config),

@@ -1,13 +1,16 @@
 /** The disk space that a member reports. Small changes are left out, so that an idle member sends nothing. */
 
+import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { Bytes, Millis } from '../../base/units.ts';
+import type { Millis } from '../../base/units.ts';
 import type { VolumeFacts } from '../../protocol/facts.ts';
-import { readSpace, type Space, steadySpace, usedBytes } from '../core/host/space.ts';
+import { type DataUsage, dataUsage, readSpace, type Space, steadySpace } from '../core/host/space.ts';
 import { COUNT_EVERY, USED_STEP } from '../core/limits.ts';
 import { supportsReflinks } from '../features/backup/snapshots/reflinks.ts';
 import { spooledBytes } from '../features/backup/snapshots/spool.ts';
 import type { MemberContext } from './context.ts';
+
+const MAX_PARTS = 5;
 
 /** The volume's space, with the spool counted as free. The spool gives way to mongod, so it must not cause an expansion of the volume. */
 function spaceWithoutSpool(dataPath: string): Space | null {
@@ -20,8 +23,10 @@ function spaceWithoutSpool(dataPath: string): Space | null {
 export class MemberVolume {
   facts: VolumeFacts | null = null;
   readonly #context: MemberContext;
-  #usedBytes: Bytes | null = null;
-  #countedAt: Millis | null = null;
+  #usage: DataUsage | null = null;
+  /** Of the volume's own disk, while data is outside it. */
+  #ownSpace: Space | null = null;
+  #counted: { readonly at: Millis; readonly pid: number | null } | null = null;
   #reflinks: boolean | null = null;
   #probing = false;
 
@@ -36,7 +41,7 @@ export class MemberVolume {
       this.facts,
       id === undefined ? null : spaceWithoutSpool(inventory.dataPath(id)),
     );
-    const used = this.#usedBytes === null ? {} : { usedBytes: this.#usedBytes };
+    const used = id === undefined ? {} : this.#usageFacts(inventory.dataPath(id));
     const reflinks = this.#reflinks === null ? {} : { reflinks: this.#reflinks };
     const facts =
       id !== undefined && space
@@ -49,9 +54,18 @@ export class MemberVolume {
     changed();
   }
 
+  #usageFacts(dataPath: string): Pick<VolumeFacts, 'usedBytes' | 'outside'> {
+    if (this.#usage === null) return {};
+    const { bytes: usedBytes, outsideBytes: bytes, parts } = this.#usage;
+    if (parts.length === 0) return { usedBytes };
+    this.#ownSpace = steadySpace(this.#ownSpace, readSpace(dirname(dataPath)));
+    const volumeFreeBytes = this.#ownSpace?.freeBytes ?? 0;
+    return { usedBytes, outside: { parts: parts.slice(0, MAX_PARTS), bytes, volumeFreeBytes } };
+  }
+
   /** The next refresh adds up the files again. */
   expireUsage(): void {
-    this.#countedAt = null;
+    this.#counted = null;
   }
 
   async #probe(dataPath: string): Promise<void> {
@@ -63,13 +77,14 @@ export class MemberVolume {
   }
 
   async #count(dataPath: string): Promise<void> {
-    const now = this.#context.clock.now();
-    if (this.#countedAt !== null && Math.abs(now - this.#countedAt) < COUNT_EVERY) return;
-    this.#countedAt = now;
-    const used = await usedBytes(dataPath);
-    const reported = this.#usedBytes;
-    if (reported !== null && Math.abs(used - reported) < reported * USED_STEP) return;
-    this.#usedBytes = used;
+    const [now, pid] = [this.#context.clock.now(), this.#context.pid()];
+    // A user who links a directory restarts the member.
+    if (this.#counted?.pid === pid && Math.abs(now - this.#counted.at) < COUNT_EVERY) return;
+    this.#counted = { at: now, pid };
+    const [usage, reported] = [await dataUsage(dataPath), this.#usage];
+    const isClose = reported !== null && Math.abs(usage.bytes - reported.bytes) < reported.bytes * USED_STEP;
+    if (isClose && isDeepStrictEqual(usage.parts, reported.parts)) return;
+    this.#usage = usage;
     this.refresh();
   }
 }

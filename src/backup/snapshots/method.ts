@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, posix } from 'node:path';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import { LINE_BREAK_HINT } from '../../model/kinds/storagePassword.ts';
@@ -21,6 +21,7 @@ import { storageFailure } from '../storage/failure.ts';
 import { inBatches, type StorageFiles } from '../storage/files.ts';
 import { archivedBackup } from '../storage/listingCache.ts';
 import { REPOSITORY, type Restic, type ResticRun } from './cli.ts';
+import { findIncomplete, type Incomplete } from './earlierSnapshots.ts';
 import { CONFIG, KEYS } from './keyFiles.ts';
 import { readSnapshotMetadata, resticIdsOf, SNAPSHOT_FILE, snapshotFile } from './metadata.ts';
 import { damagedSnapshots, forget, hasFailed, prune } from './repository.ts';
@@ -75,6 +76,7 @@ interface Check {
   fingerprint: string | null;
   running: Promise<void> | null;
   verdict: Verdict;
+  readonly incomplete: Incomplete;
   hasFailed?: boolean;
   /** When the first and the last of the checks in a row began that have found damage. */
   damage?: { readonly since: Millis; readonly at: Millis } | undefined;
@@ -86,6 +88,11 @@ function fingerprintOf({ password }: SnapshotRepository, sizes: Sizes): string {
     if (key.startsWith(`${REPOSITORY}/`) && !key.includes('/locks/')) hash.update(`${key} ${size}\n`);
   return hash.digest('hex');
 }
+
+const idsIn = (sizes: Sizes): readonly string[] =>
+  [...sizes.keys()]
+    .filter((key) => key.startsWith(`${REPOSITORY}/snapshots/`))
+    .map((key) => posix.basename(key));
 
 export class RepositoryChecks {
   readonly #tools: ResticTools;
@@ -104,10 +111,11 @@ export class RepositoryChecks {
     if (![...sizes.keys()].some((key) => key.startsWith(KEYS)))
       return { problemOf: () => `${KEYS} has no key file` };
     const location = storageLocation(repository.storage);
-    const check = this.#checks.get(location) ?? {
+    const check: Check = this.#checks.get(location) ?? {
       fingerprint: null,
       running: null,
       verdict: { problemOf: () => undefined },
+      incomplete: new Map(),
     };
     this.#checks.set(location, check);
     const fingerprint = fingerprintOf(repository, sizes);
@@ -115,7 +123,9 @@ export class RepositoryChecks {
     const isExpired = damage && at - damage.at > Math.min((damage.at - damage.since) / 4, DAMAGE_RECHECK);
     if (check.fingerprint !== fingerprint || isExpired)
       check.running ??= this.#work
-        .run('repository check', (signal) => findDamage(this.#tools, repository, signal))
+        .run('repository check', (signal) =>
+          findDamage(this.#tools, repository, idsIn(sizes), check.incomplete, signal),
+        )
         .then(
           (problemOf) => ({
             fingerprint,
@@ -132,22 +142,29 @@ export class RepositoryChecks {
         )
         .then((result) => void Object.assign(check, result, { running: null }));
     await bounded(systemClock, Promise.resolve(check.running), CHECK_WAIT).catch(() => {});
-    return check.verdict;
+    const { verdict, incomplete } = check;
+    return { ...verdict, problemOf: (id) => verdict.problemOf(id) ?? incomplete.get(id) ?? undefined };
   }
 }
 
-/** Finds the damaged snapshots of a repository. Undefined if all are intact. */
+/** Finds the damaged snapshots of a repository. Undefined if all are intact. The intact ones are added to `incomplete`. */
 async function findDamage(
   tools: ResticTools,
   repository: SnapshotRepository,
+  ids: readonly string[],
+  incomplete: Incomplete,
   stopped: AbortSignal,
 ): Promise<Verdict['problemOf'] | undefined> {
   const { measure, onSpawn } = childActivity();
   try {
     const damaged = await withRestic(tools, repository, (restic) =>
-      whileProgressing({ what: 'the check', limit: CHECK_LIMIT, measure }, ({ signal }) =>
-        damagedSnapshots(restic, { signal: AbortSignal.any([signal, stopped]), onSpawn }),
-      ),
+      whileProgressing({ what: 'the check', limit: CHECK_LIMIT, measure }, async ({ signal }) => {
+        const run = { signal: AbortSignal.any([signal, stopped]), onSpawn };
+        const found = await damagedSnapshots(restic, run);
+        const intact = ids.filter((id) => !found.some((short) => id.startsWith(short)));
+        await findIncomplete(restic, intact, incomplete, run);
+        return found;
+      }),
     );
     if (damaged.length === 0) return undefined;
     return (id) =>

@@ -372,6 +372,7 @@ const WARNINGS = {
     ClockWrong: ["The clocks of a member's host and of the control plane differ by a minute or more, or show an impossible time.", { category: 'Availability' }],
     DuplicateHost: ["A second machine has the identity of a member's host.", { category: 'Availability', event: true }],
     DebugBuild: 'Members run a debug build.',
+    DataOutsideVolume: "Links or mount points lead from a member's data directory to other disks, which a restore or resync does not use.",
     WatchedSpecDiffers: 'A watched replica set differs from its spec.',
   }),
   ...group({ ...WARNING, category: 'Changes' }, {

@@ -10,7 +10,7 @@ import {
 } from '../../../src/agent/features/databaseSettings/record.ts';
 import { withCopy } from '../../../src/agent/features/rehearsal/copy.ts';
 import { adoptFiles, openWithNewOplog } from '../../../src/agent/features/seeding/seed.ts';
-import { readCheckpoint } from '../../../src/agent/features/snapshotRestore/checkpoint.ts';
+import { checkpointOf } from '../../../src/agent/features/snapshotRestore/checkpoint.ts';
 import { prepareDirectory } from '../../../src/agent/features/snapshotRestore/dataDirectory.ts';
 import { findHistory, historyEntries } from '../../../src/agent/features/snapshotRestore/oplogHistory.ts';
 import { withRecoveredData, withRecoveredFiles } from '../../../src/agent/features/snapshotRestore/replay.ts';
@@ -99,9 +99,7 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
   test('a restore skips the file, and a member becomes primary on the result', async () => {
     await origin.archive(oplog);
     const context = origin.context();
-    expect((await readCheckpoint(context, source, await inspect(context, source))).timestamp).toBe(
-      checkpoint,
-    );
+    expect(checkpointOf(await inspect(context, source)).timestamp).toBe(checkpoint);
     const config = { _id: 'rehearsal', version: 1, members: [{ _id: 0, host: OWN_ADDRESS }] };
     const job = {
       kind: 'directory',
@@ -199,7 +197,7 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
     const contents = await inspect(context, source);
     const { wiredTiger } = await client.db('config').command({ collStats: 'system.preimages' });
     const preImages = `${wiredTiger.uri.replace('statistics:table:', '')}.wt`;
-    const { oplogFile } = await readCheckpoint(context, source, contents);
+    const { oplogFile } = checkpointOf(contents);
     const files = [...contents.files.keys()].filter((name) => name !== preImages && name !== oplogFile);
     expect(files).toHaveLength(contents.files.size - 2);
     const history = await findHistory(context, source, async () => checkpoint);

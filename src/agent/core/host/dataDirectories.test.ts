@@ -1,10 +1,26 @@
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { readJson, writeJson } from '../../../system/files.ts';
 import { type Layout, layoutOf } from '../layout.ts';
-import { finishSwitch, readDataFacts, switchDirectory } from './dataDirectories.ts';
+import {
+  discardDirectory,
+  finishSwitch,
+  prepareMove,
+  readDataFacts,
+  switchDirectory,
+} from './dataDirectories.ts';
 import type { VolumeRecord } from './inventory.ts';
 
 const FORWARD = { epoch: 5, directory: 5, replaces: 0, generation: 5 };
@@ -57,3 +73,34 @@ test('a member that missed a switch does not discard the older data', async () =
   });
   expect(readdirSync(kept(0))).toEqual(['original']);
 });
+
+test('a data directory that is a relative link returns after a switch, and its files outlast its deletion', async () => {
+  renameSync(paths.data, join(root, 'disk'));
+  symlinkSync('../../disk', paths.data);
+  await prepareMove(paths);
+  await switchDirectory(paths, marker(), FORWARD);
+  expect(readdirSync(paths.data)).toEqual([]);
+  await switchDirectory(paths, marker(), BACK);
+  expect(readdirSync(paths.data)).toEqual(['original']);
+  await switchDirectory(paths, marker(), { ...FORWARD, epoch: 7, discard: true });
+  expect([readdirSync(paths.data), readdirSync(join(root, 'disk'))]).toEqual([[], ['original']]);
+});
+
+test.skipIf(process.getuid?.() !== 0)(
+  'no mounted file is deleted, and a mounted data directory is not moved',
+  async () => {
+    const [disk, mount] = [join(root, 'disk'), join(paths.data, 'shop')];
+    for (const directory of [disk, mount]) mkdirSync(directory);
+    writeFileSync(join(disk, 'orders.wt'), '');
+    execFileSync('mount', ['--bind', disk, mount]);
+    try {
+      await expect(prepareMove({ ...paths, data: mount })).rejects.toThrow('is a mount point');
+      await switchDirectory(paths, marker(), FORWARD);
+      await discardDirectory(paths, 0);
+      expect([readDataFacts(paths, marker()).setAside, readdirSync(disk)]).toEqual([[], ['orders.wt']]);
+      expect(globSync('mounted-*/*', { cwd: paths.folder })).toEqual([expect.stringMatching(/shop$/)]);
+    } finally {
+      execFileSync('umount', globSync(`${paths.folder}/**/shop`));
+    }
+  },
+);

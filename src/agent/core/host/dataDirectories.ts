@@ -5,14 +5,16 @@
  * The marker is the commit point: after a crash, `finishSwitch` moves the directory that it names into place.
  */
 
-import { existsSync, readdirSync, rmdirSync } from 'node:fs';
+import { existsSync, readdirSync, readlinkSync, rmdirSync, rmSync, symlinkSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, isAbsolute, join } from 'node:path';
+import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { DataFacts, DataGoal } from '../../../protocol/dataDirectory.ts';
 import { renameDurablySync } from '../../../system/durable.ts';
 import { makeFolder, writeJson } from '../../../system/files.ts';
 import type { Layout } from '../layout.ts';
+import { dataTree, partsOf } from './dataTree.ts';
 import type { ServiceRecord, VolumeRecord } from './inventory.ts';
 
 type Paths = ReturnType<Layout['volume']>;
@@ -43,7 +45,7 @@ export async function switchDirectory(paths: Paths, volume: VolumeRecord, goal: 
   finishSwitch(paths, current);
   if (current !== directory) {
     // Deleting comes first, because a full disk has no room for the marker.
-    if (goal.discard && current === goal.replaces) await rm(paths.data, { recursive: true, force: true });
+    if (goal.discard && current === goal.replaces) await removeData(paths, paths.data);
     makeFolder(keptPath(paths));
     if (existsSync(paths.data)) renameDurablySync(paths.data, keptPath(paths, current));
     makeFolder(keptPath(paths, directory));
@@ -73,4 +75,32 @@ export function setAsideDirectory(paths: Paths, prepared: string, directory: num
 
 /** A directory stays listed until all of it is gone, so an interrupted deletion is requested again. */
 export const discardDirectory = (paths: Paths, directory: number): Promise<void> =>
-  rm(keptPath(paths, directory), { recursive: true, force: true });
+  removeData(paths, keptPath(paths, directory));
+
+/**
+ * Deletes a data directory, but nothing behind its links and mount points, which may not be the database's alone. A mount
+ * point cannot be deleted, so what remains of such a directory stays in the volume under another name.
+ */
+async function removeData({ folder }: Paths, path: string): Promise<void> {
+  const parts = (await partsOf(path, 'own')).map(({ part }) => part);
+  const isLink = parts.some(({ name, kind }) => name === '' && kind === 'link');
+  if (isLink || parts.every(({ kind }) => kind === 'link')) return rm(path, { recursive: true, force: true });
+  for await (const { name, type, part } of dataTree(path, 'own'))
+    if (part ? part.kind === 'link' : type !== 'directory') await rm(join(path, name), { force: true });
+  renameDurablySync(path, join(folder, `mounted-${basename(path)}-${process.hrtime.bigint()}`));
+}
+
+/** Call before the data directory is moved or deleted. Throws for a mount point, and makes a relative link absolute. */
+export async function prepareMove({ data }: Paths): Promise<void> {
+  const { value: root } = await dataTree(data, 'own').next();
+  if (root?.part?.kind === 'mount')
+    throw new BelayError(
+      'VolumeInUse',
+      `${data} is a mount point, which cannot be set aside; mount its disk elsewhere, and link to it`,
+    );
+  if (root?.part?.kind !== 'link' || root.type !== 'directory' || isAbsolute(readlinkSync(data))) return;
+  const absolute = `${data}.link`;
+  rmSync(absolute, { force: true });
+  symlinkSync(root.part.target, absolute);
+  renameDurablySync(absolute, data);
+}

@@ -20,6 +20,7 @@ import {
 import { renameDurablySync } from '../../../system/durable.ts';
 import { isEmpty, makeFolder, readJson, writeJson } from '../../../system/files.ts';
 import type { Layout } from '../layout.ts';
+import { prepareMove } from './dataDirectories.ts';
 
 type VolumePaths = ReturnType<Layout['volume']>;
 
@@ -95,7 +96,7 @@ export async function prepareVolumeDeletion(
       if (clusterUid === owner.clusterUid) await rm(path, { recursive: true, force: true });
     return;
   }
-  if (preservation === 'keepData') preserveData(paths, owner, now, fork);
+  if (preservation === 'keepData') await prepareMove(paths).then(() => preserveData(paths, owner, now, fork));
   if (entriesIn(insideVolume(paths)).length === 0) return;
   throw new BelayError(
     'VolumeInUse',

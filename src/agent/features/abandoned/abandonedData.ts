@@ -122,6 +122,7 @@ export class AbandonedData {
       member: { version, userConfig: layoutOptions(path), cacheGb: CACHE_GB },
       mongod: await mongod(version),
       dataPath: path,
+      isPreserved: true,
       directory: join(layout.root, 'abandoned'),
       parameters: { recoverFromOplogAsStandalone: true },
       signal,

@@ -9,7 +9,7 @@ import { publicNamespace } from '../../../collections/collectionKind.ts';
 import { namesIn } from '../../../collections/liveCatalog.ts';
 import { partialSnapshotProblem } from '../../../model/kinds/snapshotRules.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
-import { readCheckpoint } from './checkpoint.ts';
+import { checkpointOf } from './checkpoint.ts';
 import { findHistory } from './oplogHistory.ts';
 import { type Selector, type Work, withSelectedFiles } from './partial/recover.ts';
 import { type Target, withRecoveredFiles } from './replay.ts';
@@ -39,7 +39,7 @@ export async function withPartOfFiles<T>(
   select: Selector,
   work: Work<T>,
 ): Promise<T> {
-  const checkpoint = await readCheckpoint(context, target.source, contents);
+  const checkpoint = checkpointOf(contents);
   try {
     const history = await findHistory(context, target.source, async () => checkpoint.timestamp);
     return await withSelectedFiles(context, { target, contents, checkpoint, history }, select, work);
@@ -72,7 +72,7 @@ export async function withNamespaces<T>(
     await check?.([...changes.names.values()].map(publicNamespace));
     return new WantedNamespaces(namespaces);
   };
-  const contents = await inspect(context, target.source);
+  const contents = await inspect(context, target.source, target.skipChecks);
   try {
     const problem = partialSnapshotProblem(context.version, context.options);
     if (problem !== null) throw new NeedsMoreFiles(problem);

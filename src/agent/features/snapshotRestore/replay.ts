@@ -370,7 +370,7 @@ export async function withRecoveredData<T>(
   target: Target,
   work: (client: MongoClient, recovered: Recovered & { readonly oplogFile: OplogFileUse }) => Promise<T>,
 ): Promise<T> {
-  const contents = await inspect(context, target.source);
+  const contents = await inspect(context, target.source, target.skipChecks);
   const restore = (selection: Selection | null, oplogFile: OplogFileUse): Promise<T> =>
     withRecoveredFiles(
       context,
@@ -400,6 +400,7 @@ export async function readSavedOplog(context: RecoveryContext, target: Target): 
  * so it is no less than the uncompressed entries.
  */
 export async function checkSource(context: RecoveryContext, target: Target): Promise<Bytes> {
+  await inspect(context, target.source);
   await checkFiles(context, target.source);
   if (target.time === undefined && target.source.continued === undefined) return 0;
   return Math.max(await readSavedOplog(context, target), await spaceToReplay(context, target));

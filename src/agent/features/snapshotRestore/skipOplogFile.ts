@@ -5,7 +5,7 @@ import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
 import { MongodExit } from '../../jobs/scratchLog.ts';
-import { readCheckpoint, requireRestoreMode } from './checkpoint.ts';
+import { checkpointOf, requireRestoreMode } from './checkpoint.ts';
 import { findHistory, type History } from './oplogHistory.ts';
 import { linesOfLog, removedViewsIn } from './partial/catalog.ts';
 import { type Contents, NeedsMoreFiles, sizeOf } from './snapshotFiles.ts';
@@ -41,7 +41,7 @@ export async function skippingOplogFile<T>(
     requireRestoreMode(context);
     let oplogFile = '';
     const history = await findHistory(context, source, async () => {
-      const checkpoint = await readCheckpoint(context, source, contents);
+      const checkpoint = checkpointOf(contents);
       oplogFile = checkpoint.oplogFile;
       return checkpoint.timestamp;
     });

@@ -2,11 +2,20 @@
 
 import { createReadStream, createWriteStream } from 'node:fs';
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
-import { join, posix } from 'node:path';
+import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { METADATA_FILES } from '../../../backup/replay/neededData.ts';
 import { ResticError, ResticOutOfMemory, type ResticRun } from '../../../backup/snapshots/cli.ts';
+import { incompleteness } from '../../../backup/snapshots/completeness.ts';
+import {
+  type BackupFile,
+  type Listing,
+  listDataDirectory,
+  listEntries,
+  type ReadRestic,
+  readBackupFile,
+} from '../../../backup/snapshots/contents.ts';
 import { REPAIRABLE, runReading } from '../../../backup/snapshots/repository.ts';
 import { MarkerMissing } from '../../../backup/storage/marker.ts';
 import { type Bytes, MIB } from '../../../base/units.ts';
@@ -21,6 +30,7 @@ import { childActivity } from '../../../system/progress.ts';
 import { newNonce, temporaryCipher } from '../../../system/temporaryCipher.ts';
 import { MemoryShortage, measuring, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { RESTIC_RUNS, STORAGE_OUTAGE_LIMIT } from '../../jobs/limits.ts';
+import { requireOwnFiles } from '../../jobs/ownFiles.ts';
 import { dataPathOf } from '../../jobs/scratchMongod.ts';
 import { whileFlushing } from './flush.ts';
 
@@ -121,37 +131,33 @@ async function read(
   }
 }
 
-export interface Contents {
-  /** The data directory within the snapshot. */
-  readonly tree: string;
+export interface Contents extends Listing {
   readonly size: Bytes;
-  /** The size of each file, by its path relative to the data directory. */
-  readonly files: ReadonlyMap<string, Bytes>;
   /** The size of the oplog of a sharded cluster's part. */
   readonly oplogSize: Bytes;
+  readonly backupFile: BackupFile | null;
 }
 
-export async function inspect(context: RecoveryContext, source: RecoverySource): Promise<Contents> {
-  const list = async (id: string | undefined): Promise<ReadonlyMap<string, Bytes>> => {
-    const sizes = new Map<string, Bytes>();
-    if (id !== undefined)
-      await read(context, source, ['ls', id], {
-        onMessage: ({ type, path, size = 0 }) => {
-          if (type === 'file') sizes.set(String(path), Number(size));
-        },
-      });
-    return sizes;
-  };
-  const files = await list(source.snapshot);
-  const catalog = [...files.keys()].find((path) => posix.basename(path) === '_mdb_catalog.wt');
-  if (catalog === undefined)
+/** Fails for a snapshot that does not have the whole database. With `skipChecks`, that is only a warning. */
+export async function inspect(
+  context: RecoveryContext,
+  source: RecoverySource,
+  skipChecks = false,
+): Promise<Contents> {
+  const reader: ReadRestic = (args, options) => read(context, source, args, options);
+  const listing = await listDataDirectory(reader, source.snapshot);
+  if (listing === null)
     throw new RecoveryFailure('source', 'the snapshot has no MongoDB data directory', BACKUP_UNUSABLE);
-  const root = posix.dirname(catalog);
+  const backupFile = await readBackupFile(reader, listing);
+  const reason = incompleteness(listing, backupFile?.tables ?? []);
+  if (reason !== null && !skipChecks) throw new RecoveryFailure('source', reason, BACKUP_UNUSABLE);
+  if (reason !== null) context.warn(reason);
+  const oplog = source.oplog === undefined ? undefined : await listEntries(reader, source.oplog);
   return {
-    tree: `${source.snapshot}:${root}`,
-    files: new Map([...files].map(([path, size]) => [posix.relative(root, path), size])),
-    size: [...files.values()].reduce((sum, size) => sum + size, 0),
-    oplogSize: (await list(source.oplog)).get(`/${PART_OPLOG}`) ?? 0,
+    ...listing,
+    backupFile,
+    size: [...listing.files.values()].reduce((sum, size) => sum + size, 0),
+    oplogSize: oplog?.files.get(`/${PART_OPLOG}`) ?? 0,
   };
 }
 
@@ -182,17 +188,18 @@ export async function missingBytes(
 const patternOf = (name: string): string => `/${name.replace(/[\\*?[]/g, '\\$&').replace(/\$/g, '$$$$')}`;
 
 /** restic matches every pattern against every file, so it gets the shorter of the two lists. */
-async function filterOption(
+async function filterOptions(
   { directory }: RecoveryContext,
-  { files }: Contents,
-  names: readonly string[],
-): Promise<string> {
-  const wanted = new Set(names);
-  const others = [...files.keys()].filter((name) => !wanted.has(name));
-  const [option, listed] = others.length < names.length ? ['exclude', others] : ['include', names];
+  { files, links }: Contents,
+  names: readonly string[] | undefined,
+): Promise<readonly string[]> {
+  if (names === undefined && links.length === 0) return ['--delete'];
+  const wanted = new Set(names ?? files.keys());
+  const others = [...files.keys(), ...links].filter((name) => !wanted.has(name));
+  const [option, listed] = names && names.length <= others.length ? ['include', names] : ['exclude', others];
   const path = join(directory, 'patterns');
   await writeFile(path, listed.map(patternOf).join('\n'));
-  return `--${option}-file=${path}`;
+  return [`--${option}-file=${path}`, ...(names === undefined ? ['--delete'] : [])];
 }
 
 /** restic succeeds even if a pattern matches nothing. */
@@ -204,7 +211,10 @@ async function requireRestored(target: string, { files }: Contents, names: reado
   }
 }
 
-/** Restores the files with these names, and leaves the others alone. Without names, the directory becomes equal to the snapshot. */
+/**
+ * Restores the files with these names, and leaves the others alone. Without names, the directory becomes equal to the snapshot.
+ * It never restores a link.
+ */
 export async function restoreFiles(
   context: RecoveryContext,
   source: RecoverySource,
@@ -216,10 +226,11 @@ export async function restoreFiles(
   const size = sizeOf(contents, wanted);
   announceDownload(context, contents, wanted);
   await mkdir(target, { recursive: true, mode: 0o700 });
+  await requireOwnFiles(target);
   context.progress('files', 0, size);
-  const filter = names === undefined ? '--delete' : await filterOption(context, contents, names);
+  const filter = await filterOptions(context, contents, names);
   // restic checks the hash of every block before writing it. --verify would hash the page cache a second time.
-  const args = ['restore', contents.tree, `--target=${target}`, '--exclude-xattr=*', filter];
+  const args = ['restore', contents.tree, `--target=${target}`, '--exclude-xattr=*', ...filter];
   // From a directory, restic would use two workers, each of which waits for its reads.
   const workers = Math.max(2, workersWithin(context.memory(), WORKER_MEMORY, MAX_WORKERS));
   const writing = read(context, source, [...args, `--option=local.connections=${workers}`], {
@@ -238,27 +249,9 @@ export async function restoreFiles(
     large.map((name) => join(target, name)),
     writing,
   );
+  await requireOwnFiles(target);
   if (names !== undefined) await requireRestored(target, contents, names);
   await rm(join(target, 'diagnostic.data'), { recursive: true, force: true });
-}
-
-/** Passes one file to `consume`, which must read it to its end. The result counts only if restic has succeeded. */
-export async function streamFile<T>(
-  context: RecoveryContext,
-  source: RecoverySource,
-  contents: Contents,
-  name: string,
-  consume: (stream: Readable) => Promise<T>,
-): Promise<T> {
-  let result: Promise<T> | undefined;
-  announceDownload(context, contents, [name]);
-  await read(context, source, ['dump', contents.tree, `/${name}`], {
-    output: async (stream) => {
-      result = consume(stream);
-      await result.catch(() => stream.resume());
-    },
-  });
-  return result as Promise<T>;
 }
 
 /** Writes the oplog of a sharded cluster's part to an encrypted file, and opens that. */

@@ -4,6 +4,7 @@ import type { PlannedSteps } from '../../../api/preview.ts';
 import { periodAround } from '../../../base/uncertainTimes.ts';
 import { type Bytes, formatDuration, SECOND } from '../../../base/units.ts';
 import type { StepOf } from '../core/decisions.ts';
+import { outsideNotes } from '../core/outsideData.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { NO_IMPACT } from '../core/stepDefinition.ts';
 import { backupsOf } from '../protection/backup/catalog/backups.ts';
@@ -52,6 +53,7 @@ export function previewRestore(
       ? []
       : [
           ...preparationNotes(input, { source, time }, before === 'check'),
+          ...outsideNotes(input),
           ...replayNotes(input, { source, time, replayBytes }),
         ];
   const preparation = {

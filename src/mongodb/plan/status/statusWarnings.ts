@@ -14,6 +14,7 @@ import { domainWarnings, labelWarnings, podSiteWarnings, siteWarnings } from '..
 import { limitWarnings } from '../core/health/limits.ts';
 import { smallLimitWarnings } from '../core/health/memory.ts';
 import type { MemberView } from '../core/interpret.ts';
+import { outsideWarnings } from '../core/outsideData.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem, problemsOf } from '../core/problems.ts';
 import { groupsOf, isReplacement } from '../core/topology.ts';
@@ -66,6 +67,7 @@ export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
     ...expiryWarnings(input),
     ...problemsOf('UserNotReady', dataAccessWarnings(state)),
     ...buildWarnings(input),
+    ...outsideWarnings(input),
   ];
 }
 

@@ -1,14 +1,20 @@
 /** A clone keeps a member's files readable as they were under a brief `fsyncLock`, so that restic can read them afterwards. */
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { asBelayError } from '../../../../base/error.ts';
 import { type Bytes, formatBytes } from '../../../../base/units.ts';
+import { outsideText } from '../../../../protocol/dataDirectory.ts';
 import { cloneReserve } from '../../../../protocol/snapshot.ts';
+import { SNAPSHOT_PREFIX } from '../../../core/host/dataTree.ts';
+import { anchorsIn, storableParts } from './files.ts';
 import type { Guard } from './guard.ts';
 import { removeIfAgentDies, watchFreeSpace } from './scratch.ts';
 
 /** One of Node's four I/O threads stays free. */
 export const FILES_AT_ONCE = 3;
+
+/** In a clone's root: the directories on other disks that have a part of the clone, one on each line. */
+const OUTSIDE_FILE = 'outside';
 
 /** The snapshot cannot use this kind of clone. Another method may still work. */
 export class CloneFailure extends Error {}
@@ -42,7 +48,9 @@ export abstract class Clone {
   protected readonly dataPath: () => string;
   /** Creating and deleting never overlap. */
   #last: Promise<unknown> = Promise.resolve();
-  #stopCleaner: (() => void) | null = null;
+  #stopCleaners: (() => void)[] = [];
+  /** A path on each disk that has a part of the clone. */
+  #disks: readonly string[] = [];
 
   constructor(dataPath: () => string) {
     this.dataPath = dataPath;
@@ -56,24 +64,53 @@ export abstract class Clone {
   /** Why no clone can be made now; null if one can. */
   abstract obstacle(): Promise<string | null>;
 
-  /** Creates the empty directory in which restic starts. It is deleted if the agent dies. */
-  async create(path: string): Promise<void> {
+  /**
+   * Creates the empty directory in which restic starts, and returns the paths that restic must read. No file can be cloned to
+   * another disk, so each linked or mounted directory holds its own part of the clone, to which the root has a link. All are
+   * deleted if the agent dies.
+   */
+  async create(path: string): Promise<readonly string[]> {
     await this.discard();
-    this.#stopCleaner = removeIfAgentDies(this.root);
-    await this.step(
-      undefined,
-      async () => void (await mkdir(join(this.root, path), { recursive: true, mode: 0o700 })),
-    );
+    const parts = (await storableParts(this.dataPath())).filter(({ type }) => type !== 'other');
+    const file = parts.find(({ type }) => type === 'file');
+    if (file !== undefined) throw new CloneFailure(`${outsideText(file.part)}, so it cannot be cloned`);
+    const [{ root }, disks] = [this, parts.map(({ part }) => part.target)];
+    const copy = join(root, path);
+    this.#disks = [dirname(root), ...disks];
+    this.#stopCleaners = [root, ...disks.map(this.#partIn)].map(removeIfAgentDies);
+    let anchors: readonly string[] = [];
+    await this.step(undefined, async () => {
+      await mkdir(dirname(copy), { recursive: true, mode: 0o700 });
+      if (parts.length > 0) await writeFile(join(root, OUTSIDE_FILE), disks.join('\n'), { flush: true });
+      for (const { name, part } of parts) {
+        const directory = this.#partIn(part.target);
+        await rm(directory, { recursive: true, force: true });
+        await mkdir(directory, { mode: 0o700 });
+        await mkdir(dirname(join(copy, name)), { recursive: true, mode: 0o700 });
+        await symlink(directory, join(copy, name));
+      }
+      await mkdir(copy, { recursive: true, mode: 0o700 });
+      anchors = await anchorsIn(
+        copy,
+        parts.map(({ name }) => name),
+      );
+    });
+    // restic stores a relative path as it is given.
+    const paths = [copy, ...anchors].map((each) => `.${each.slice(root.length)}`);
+    return anchors.length === 0 ? paths : [...paths, `--exclude=${SNAPSHOT_PREFIX}*`];
   }
+
+  readonly #partIn = (directory: string): string => join(directory, `${SNAPSHOT_PREFIX}${this.method}`);
 
   /** Watches the free space. */
   async prepare({ signal, fail }: CloneAttempt): Promise<void> {
     signal.throwIfAborted();
-    watchFreeSpace(this.dataPath(), signal, ({ freeBytes, totalBytes }) => {
-      if (freeBytes >= cloneReserve(totalBytes)) return;
-      const free = formatBytes(freeBytes);
-      fail(new CrowdedClone(`the clone was deleted, because only ${free} of its volume was free`));
-    });
+    for (const [index, disk] of this.#disks.entries())
+      watchFreeSpace(disk, signal, ({ freeBytes, totalBytes }) => {
+        if (freeBytes >= cloneReserve(totalBytes)) return;
+        const [free, place] = [formatBytes(freeBytes), index === 0 ? 'its volume' : `the disk of ${disk}`];
+        fail(new CrowdedClone(`the clone was deleted, because only ${free} of ${place} was free`));
+      });
     // restic may take a while to stop.
     signal.addEventListener('abort', () => void this.discard().catch(() => {}));
   }
@@ -86,17 +123,18 @@ export abstract class Clone {
   abstract verify(read: CloneContents): void;
 
   /** Comes before the deletion of the files. */
-  protected abstract release(root: string): Promise<void>;
+  protected abstract release(directories: readonly string[]): Promise<void>;
 
   discard(): Promise<void> {
-    const [root, stopCleaner] = [this.root, this.#stopCleaner];
-    this.#stopCleaner = null;
+    const [root, stopCleaners] = [this.root, this.#stopCleaners.splice(0)];
     return this.#inTurn(async () => {
       try {
-        await this.release(root);
-        await rm(root, { recursive: true, force: true });
+        const outside = await readFile(join(root, OUTSIDE_FILE), 'utf8').catch(() => '');
+        const directories = [...outside.split('\n').filter(Boolean).map(this.#partIn), root];
+        await this.release(directories);
+        for (const directory of directories) await rm(directory, { recursive: true, force: true });
       } finally {
-        stopCleaner?.();
+        for (const stop of stopCleaners) stop();
       }
     });
   }

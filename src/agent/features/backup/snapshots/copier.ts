@@ -6,6 +6,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Restic } from '../../../../backup/snapshots/cli.ts';
+import { COMPARED } from '../../../../backup/snapshots/contents.ts';
 import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import {
@@ -14,10 +15,10 @@ import {
   SNAPSHOT_LOCK_LIMIT,
   type SnapshotJob,
 } from '../../../../protocol/snapshot.ts';
-import { usedBytes } from '../../../core/host/space.ts';
+import { dataUsage } from '../../../core/host/space.ts';
 import { type Clone, type CloneAttempt, CloneFailure, CrowdedClone, SpoiledClone } from './clone.ts';
 import type { SnapshotMember } from './context.ts';
-import { exclusionOptions, markChanged, tableBytes } from './files.ts';
+import { liveArguments, markChanged, tableBytes } from './files.ts';
 import { type Guard, startGuard } from './guard.ts';
 import { LongPause, OnlineClone } from './online.ts';
 import type { Pass, Passes, PassOptions, ReadFiles } from './passes.ts';
@@ -49,7 +50,7 @@ interface CopierOptions {
   readonly passes: Passes;
   readonly signal: AbortSignal;
   readonly restic: Restic;
-  /** The data directory. */
+  /** The data directory, without links. */
   readonly path: string;
   /** Removes a restic snapshot that must not be used. */
   readonly reject: (id: string) => Promise<void>;
@@ -125,10 +126,9 @@ export class Copier {
 
   async #copyReflinks(clone: Clone): Promise<Copy> {
     const { passes, path, signal } = this.#options;
-    await clone.create(path);
+    const paths = await clone.create(path);
     const [pass, captured] = await this.#withClone(clone, signal, ({ signal }) =>
-      // restic stores a relative path as it is given.
-      passes.run('copying the clone', { ...this.#pass(['--force', `.${path}`]), signal, cwd: clone.root }),
+      passes.run('copying the clone', { ...this.#pass(['--force', ...paths]), signal, cwd: clone.root }),
     );
     await this.#verify(clone, pass);
     return { ...filesOf(pass), ...captured, method: 'reflink', holdMillis: captured.lockedMillis };
@@ -136,28 +136,35 @@ export class Copier {
 
   /** `failure` has ended the previous attempt. */
   async #copyOnline(clone: OnlineClone, failure: CloneFailure | null): Promise<Copy> {
-    const { passes, path } = this.#options;
+    const { member, passes, path } = this.#options;
     const size = await tableBytes(path);
-    const isLittle = size < LITTLE_DATA && size < roomForSpool(path, size);
+    const isLittle = size < LITTLE_DATA && size < this.#roomForSpool(size);
     if (!isLittle && (this.#parent === null || failure instanceof LongPause))
       await this.#uploadInRounds(size);
     const expected = this.#parent === null ? size : expectedGrowth(this.#parent, size);
     // The spool may have taken the space that the files needed, so the next attempt has none.
     const growth = failure instanceof CrowdedClone ? Number.POSITIVE_INFINITY : expected;
     const pause = async (read: ReadFiles, signal: AbortSignal): Promise<Captured & Measures> => {
-      const before = await usedBytes(path);
+      const before = await dataUsage(path);
       const [, captured] = await this.#withClone(clone, signal, async (attempt) => {
         await read('copying the files while checkpoints are paused', attempt.signal, PAUSED_STALL_LIMIT);
         await clone.confirmPause(attempt);
       });
       const holdMillis = Math.round(performance.now() - clone.pausedAt);
-      return { ...captured, holdMillis, growthBytes: Math.max(0, (await usedBytes(path)) - before) };
+      return {
+        ...captured,
+        holdMillis,
+        growthBytes: Math.max(0, (await dataUsage(path)).bytes - before.bytes),
+      };
     };
-    await clone.create(path);
+    const paths = await clone.create(path);
     // A hard link changes the ctime of a file.
-    const options = this.#pass([...this.#changedFiles(), '--ignore-ctime', `.${path}`]);
+    const options = this.#pass([...this.#changedFiles(), '--ignore-ctime', ...paths]);
     const [pass, held] = await passes
-      .runHeld({ ...options, cwd: clone.root, priority: 'shared', dataPath: path, growth }, pause)
+      .runHeld(
+        { ...options, cwd: clone.root, priority: 'shared', dataPath: member.dataPath(), growth },
+        pause,
+      )
       .finally(() => clone.discard());
     await this.#verify(clone, pass);
     return { ...filesOf(pass), ...held, online: true };
@@ -206,12 +213,12 @@ export class Copier {
   }
 
   async #copyInTwoPasses(stallsWrites: boolean): Promise<Copy> {
-    const { passes, source, path, job } = this.#options;
+    const { member, passes, source, path, job } = this.#options;
     const size = await tableBytes(path);
     await this.#uploadInRounds(size);
     // Compression is two thirds of restic's work, which is not worth a longer stall.
-    const compression = stallsWrites && size < roomForSpool(path, 0) ? ['--compression=off'] : [];
-    const options = this.#pass([path, ...exclusionOptions(path), ...this.#changedFiles(), ...compression]);
+    const compression = stallsWrites && size < this.#roomForSpool(0) ? ['--compression=off'] : [];
+    const options = this.#pass([...(await liveArguments(path)), ...this.#changedFiles(), ...compression]);
     const lock = async (read: ReadFiles, signal: AbortSignal): Promise<Captured> => {
       const settings = await source.recordSettings(path);
       await source.awaitPermission('twoPass');
@@ -222,7 +229,7 @@ export class Copier {
       return { ...locked, settings };
     };
     const [pass, held] = await passes.runHeld(
-      { ...options, priority: 'normal', dataPath: path, growth: 0 },
+      { ...options, priority: 'normal', dataPath: member.dataPath(), growth: 0 },
       lock,
     );
     return { ...filesOf(pass), ...held, holdMillis: held.lockedMillis };
@@ -233,7 +240,7 @@ export class Copier {
     for (;;) {
       const round = await this.#round();
       rounds.push(round);
-      const room = roomForSpool(this.#options.path, expectedGrowth(round, size));
+      const room = this.#roomForSpool(expectedGrowth(round, size));
       if (!needsAnotherRound(rounds, size, room)) return;
     }
   }
@@ -247,8 +254,7 @@ export class Copier {
     const [began, beganAt, before] = [performance.now(), Date.now(), await written()];
     // The next checkpoint deletes the journal.
     const args = [
-      path,
-      ...exclusionOptions(path, ['journal']),
+      ...(await liveArguments(path, ['journal'])),
       ...this.#changedFiles(),
       `--tag=${FIRST_PASS}`,
     ];
@@ -275,9 +281,17 @@ export class Copier {
     return [this.#parent === null ? '--force' : `--parent=${this.#parent.id}`];
   }
 
+  #roomForSpool(growth: Bytes): Bytes {
+    return roomForSpool(this.#options.member.dataPath(), growth);
+  }
+
   #pass(args: readonly string[]): PassOptions {
     const { restic, signal, job, source } = this.#options;
-    return { restic, signal, args: [`--tag=${job.name}`, `--host=${source.config.member}`, ...args] };
+    return {
+      restic,
+      signal,
+      args: [`--tag=${job.name}`, `--tag=${COMPARED}`, `--host=${source.config.member}`, ...args],
+    };
   }
 
   async #underLock(options: LockOptions, work: (signal: AbortSignal) => Promise<void>): Promise<Locked> {

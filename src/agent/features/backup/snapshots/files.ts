@@ -1,10 +1,17 @@
 /** The files of a data directory that a snapshot stores. */
 
-import type { Dirent } from 'node:fs';
-import { readdir, stat, utimes } from 'node:fs/promises';
+import { mkdir, rm, stat, utimes } from 'node:fs/promises';
 import { join, matchesGlob } from 'node:path';
 import type { Bytes, Millis } from '../../../../base/units.ts';
-import { usedBytes } from '../../../core/host/space.ts';
+import {
+  dataTree,
+  ignoreMissing,
+  type PartEntry,
+  partsOf,
+  SNAPSHOT_PREFIX,
+  type TreeEntry,
+} from '../../../core/host/dataTree.ts';
+import { fileBytes } from '../../../core/host/space.ts';
 import { DAMAGE_FILE } from '../../../core/layout.ts';
 
 /** They change under the lock, and mongod does not need them. */
@@ -19,45 +26,80 @@ const EXCLUDED = [
   'journal/WiredTigerTmplog.*',
 ];
 
-export function exclusionOptions(dataPath: string, more: readonly string[] = []): readonly string[] {
-  const pattern = dataPath.replace(/[\\*?[]/g, '\\$&');
-  return [...EXCLUDED, ...more].map((name) => `--exclude=${pattern}/${name}`);
-}
+/**
+ * restic stores a link as a link, unless one of its arguments is a path through that link. Then it stores a directory with all
+ * its files. So each linked directory gets an empty one with this name, which is an argument.
+ */
+const ANCHOR = `${SNAPSHOT_PREFIX}anchor`;
+
+const escaped = (path: string): string => path.replace(/[\\*?[]/g, '\\$&');
 
 /** Matching is slow, and a data directory can have many thousand files. */
 const isExcluded = (name: string): boolean =>
   !name.endsWith('.wt') && EXCLUDED.some((pattern) => matchesGlob(name, pattern));
 
-export interface DataFile {
-  /** Relative to the data directory. */
-  readonly name: string;
-  readonly entry: Dirent;
+/** A directory precedes its contents. Links and mount points count as the database's files that they lead to. */
+export async function* dataFiles(dataPath: string): AsyncGenerator<TreeEntry> {
+  let excluded: string | undefined;
+  for await (const entry of dataTree(dataPath)) {
+    const { name, type } = entry;
+    if (name === '' || type === 'other' || (excluded && name.startsWith(excluded))) continue;
+    if (isExcluded(name)) excluded = `${name}/`;
+    else yield entry;
+  }
 }
 
-/** A directory precedes its contents. Symbolic links are not followed. */
-export async function* dataFiles(dataPath: string, directory = ''): AsyncGenerator<DataFile> {
-  const entries = await readdir(join(dataPath, directory), { withFileTypes: true }).catch(ignoreMissing);
-  for (const entry of entries ?? []) {
-    const name = join(directory, entry.name);
-    if (isExcluded(name)) continue;
-    yield { name, entry };
-    if (entry.isDirectory()) yield* dataFiles(dataPath, name);
-  }
+/** The links and mount points of a data directory. Throws for a link to one of the database's files, which restic cannot follow. */
+export async function storableParts(dataPath: string): Promise<readonly PartEntry[]> {
+  const parts = (await partsOf(dataPath)).filter(({ name }) => !isExcluded(name));
+  const { name, part } = parts.find(({ type, part }) => type === 'file' && part.kind === 'link') ?? {};
+  if (part === undefined) return parts;
+  throw new Error(
+    `${join(dataPath, name ?? '')} is a symbolic link to the file ${part.target}, and a snapshot follows only links to directories; stop the member and move the file back, or resync the member`,
+  );
+}
+
+/** Creates the anchors in these linked directories of `path`, and returns them as restic's arguments. */
+export async function anchorsIn(path: string, linked: readonly string[]): Promise<readonly string[]> {
+  const anchors = linked.map((name) => join(path, name, ANCHOR));
+  for (const anchor of anchors) await mkdir(anchor, { recursive: true, mode: 0o700 });
+  return anchors;
+}
+
+export async function removeAnchors(dataPath: string): Promise<void> {
+  for (const { name, type } of await partsOf(dataPath))
+    if (type === 'directory') await rm(join(dataPath, name, ANCHOR), { recursive: true, force: true });
+}
+
+/** restic's arguments for the member's own files. `path` has no link in it. */
+export async function liveArguments(path: string, more: readonly string[] = []): Promise<readonly string[]> {
+  const parts = (await storableParts(path)).filter(({ name }) => name !== '' && !more.includes(name));
+  const linked = parts.filter(({ type, part }) => type === 'directory' && part.kind === 'link');
+  const unrelated = parts.filter(({ type }) => type === 'other').map(({ name }) => escaped(name));
+  const excluded = [...EXCLUDED, '**/lost+found', `**/${SNAPSHOT_PREFIX}*`, ...unrelated, ...more];
+  return [
+    path,
+    ...(await anchorsIn(
+      path,
+      linked.map(({ name }) => name),
+    )),
+    ...excluded.map((name) => `--exclude=${escaped(path)}/${name}`),
+  ];
 }
 
 /** The space that the files take without the journal, most of which is preallocated. */
-export const tableBytes = async (dataPath: string): Promise<Bytes> =>
-  (await usedBytes(dataPath)) - (await usedBytes(join(dataPath, 'journal')));
+export async function tableBytes(dataPath: string): Promise<Bytes> {
+  let sum = 0;
+  for await (const { name, type } of dataFiles(dataPath))
+    if (type === 'file' && !name.startsWith('journal/')) sum += await fileBytes(join(dataPath, name));
+  return sum;
+}
 
 /** A write just after restic has read a file can leave its times unchanged. New times make restic read it again. */
 export async function markChanged(dataPath: string, since: Millis): Promise<void> {
-  for await (const { name, entry } of dataFiles(dataPath)) {
+  for await (const { name, type } of dataFiles(dataPath)) {
     const file = join(dataPath, name);
-    const info = entry.isFile() ? await stat(file).catch(ignoreMissing) : undefined;
+    const info = type === 'file' ? await stat(file).catch(ignoreMissing) : undefined;
     if (info && info.mtimeMs >= since) await utimes(file, info.atime, new Date()).catch(ignoreMissing);
   }
-}
-
-export function ignoreMissing(error: NodeJS.ErrnoException): undefined {
-  if (error.code !== 'ENOENT') throw error;
 }

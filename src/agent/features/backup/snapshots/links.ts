@@ -2,13 +2,12 @@
 import { createReadStream } from 'node:fs';
 import { link, mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { createInterface } from 'node:readline';
+import { BACKUP_FILE, parseBackupFile } from '../../../../backup/snapshots/contents.ts';
 import { inLanes } from '../../../../base/lanes.ts';
+import { ignoreMissing } from '../../../core/host/dataTree.ts';
 import { CloneFailure, FILES_AT_ONCE, SpoiledClone } from './clone.ts';
-import { dataFiles, ignoreMissing } from './files.ts';
+import { dataFiles } from './files.ts';
 
-/** Describes the checkpoint, and exists only under the lock. */
-const BACKUP_FILE = 'WiredTiger.backup';
 /** mongod builds the metadata again from `BACKUP_FILE`, and the journal is linked under the lock. */
 const LEFT_OUT = /^(WiredTiger\.(wt|turtle|backup)|journal\/)/;
 
@@ -35,10 +34,9 @@ export class CheckpointLinks {
   async beforeLock(): Promise<void> {
     await mkdir(this.#to, { recursive: true, mode: 0o700 });
     const files: string[] = [];
-    for await (const { name, entry } of dataFiles(this.#from)) {
-      if (entry.isSymbolicLink()) throw new CloneFailure(`${name} in the data directory is a symbolic link`);
-      if (entry.isDirectory()) await mkdir(join(this.#to, name), { mode: 0o700 });
-      else if (entry.isFile() && !LEFT_OUT.test(name)) files.push(name);
+    for await (const { name, type } of dataFiles(this.#from)) {
+      if (type === 'directory') await mkdir(join(this.#to, name), { recursive: true, mode: 0o700 });
+      else if (!LEFT_OUT.test(name)) files.push(name);
     }
     await inLanes(files, FILES_AT_ONCE, (name) => this.#link(name).catch(ignoreMissing));
     this.#lastJournalFile = (await this.#journal()).at(-1);
@@ -54,9 +52,8 @@ export class CheckpointLinks {
 
   /** Leaves exactly the tables of the checkpoint. */
   async afterLock(): Promise<void> {
-    const listed = new Set<string>();
-    for await (const line of createInterface({ input: createReadStream(join(this.#to, BACKUP_FILE)) }))
-      if (line.startsWith('file:')) listed.add(line.slice('file:'.length));
+    const { tables } = await parseBackupFile(createReadStream(join(this.#to, BACKUP_FILE)));
+    const listed = new Set(tables.map(({ name }) => name));
     if (!listed.has('_mdb_catalog.wt')) throw new CloneFailure(`${BACKUP_FILE} has an unknown format`);
     for (const name of [...listed].filter((each) => !this.#linked.has(each))) {
       await mkdir(dirname(join(this.#to, name)), { recursive: true, mode: 0o700 });

@@ -1,4 +1,4 @@
-import { globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -70,10 +70,8 @@ test.each(['deleted', 'replaced'])('a listed file that is %s too early spoils th
   await expect(links.afterLock()).rejects.toThrow(SpoiledClone);
 });
 
-test('a journal that stays open, or a symbolic link, leads to another method', async () => {
-  const [open, symbolic] = [directory(), directory()];
-  await open.links.beforeLock();
-  await expect(open.links.underLock()).rejects.toThrow('did not start a new journal file');
-  symlinkSync('journal', symbolic.file('index'));
-  await expect(symbolic.links.beforeLock()).rejects.toThrow('index in the data directory is a symbolic link');
+test('a journal that stays open leads to another method', async () => {
+  const { links } = directory();
+  await links.beforeLock();
+  await expect(links.underLock()).rejects.toThrow('did not start a new journal file');
 });

@@ -1,6 +1,7 @@
 /** Runs restic's passes over a member's files, and reports the progress of their snapshot. */
 
 import type { Restic, ResticMessage, ResticRun } from '../../../../backup/snapshots/cli.ts';
+import type { ReadRestic } from '../../../../backup/snapshots/contents.ts';
 import { hasFailed, runUnlocked } from '../../../../backup/snapshots/repository.ts';
 import { type Bytes, formatBytes, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { Measures, SnapshotProgress } from '../../../../protocol/snapshot.ts';
@@ -100,6 +101,25 @@ export class Passes {
       ended.abort();
       // restic may take a while to stop, and mongod may need the space.
       await Promise.all([spool.discard(), running.catch(() => {})]);
+    }
+  }
+
+  /** Lets `work` read from the repository. */
+  async read(
+    activity: string,
+    { restic, signal: outer }: Pick<PassOptions, 'restic' | 'signal'>,
+    work: (read: ReadRestic) => Promise<void>,
+  ): Promise<void> {
+    const ended = new AbortController();
+    const run = this.reporting(AbortSignal.any([outer, ended.signal]));
+    const running = this.#uplink.serve(restic, (served) =>
+      work((args, reader) => runUnlocked(served, args, { ...run, ...reader })),
+    );
+    try {
+      await this.watch(activity, outer, STALL_LIMIT, running);
+    } finally {
+      ended.abort();
+      await running.catch(() => {});
     }
   }
 

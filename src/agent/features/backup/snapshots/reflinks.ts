@@ -3,12 +3,13 @@
  * as mongod overwrites the originals.
  */
 import { constants } from 'node:fs';
-import { copyFile, mkdir, readlink, rm, stat, symlink, truncate } from 'node:fs/promises';
+import { copyFile, mkdir, rm, stat, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { inLanes } from '../../../../base/lanes.ts';
 import type { Bytes } from '../../../../base/units.ts';
 import { cloneObstacle } from '../../../../protocol/snapshot.ts';
-import { readSpace, usedBytes } from '../../../core/host/space.ts';
+import { dataTree } from '../../../core/host/dataTree.ts';
+import { dataUsage, readSpace } from '../../../core/host/space.ts';
 import { Clone, type CloneAttempt, type CloneContents, CloneFailure, FILES_AT_ONCE } from './clone.ts';
 import { dataFiles } from './files.ts';
 
@@ -40,18 +41,16 @@ export class ReflinkClone extends Clone {
     const path = this.dataPath();
     const [reflinks, space] = [await supportsReflinks(path), readSpace(path)];
     if (reflinks === null || space === null) return 'a test clone on its volume failed';
-    return cloneObstacle({ ...space, reflinks, usedBytes: reflinks ? await usedBytes(path) : 0 });
+    return cloneObstacle({ ...space, reflinks, usedBytes: reflinks ? (await dataUsage(path)).bytes : 0 });
   }
 
   capture({ path, signal }: CloneAttempt): Promise<void> {
     const target = join(this.root, path);
     return this.step(signal, async () => {
       const files: string[] = [];
-      for await (const { name, entry } of dataFiles(path)) {
-        const [from, to] = [join(path, name), join(target, name)];
-        if (entry.isDirectory()) await mkdir(to, { mode: (await stat(from)).mode });
-        else if (entry.isSymbolicLink()) await symlink(await readlink(from), to);
-        else if (entry.isFile()) files.push(name);
+      for await (const { name, type } of dataFiles(path)) {
+        if (type === 'file') files.push(name);
+        else await mkdir(join(target, name), { recursive: true, mode: (await stat(join(path, name))).mode });
       }
       this.#size = 0;
       await inLanes(files, FILES_AT_ONCE, async (name) => {
@@ -67,9 +66,10 @@ export class ReflinkClone extends Clone {
     if (restoredBytes !== this.#size) throw new CloneFailure('the clone changed while restic read it');
   }
 
-  /** Deleting does not free a file that restic still has open. */
-  protected async release(root: string): Promise<void> {
-    for await (const { name, entry } of dataFiles(root))
-      if (entry.isFile()) await truncate(join(root, name)).catch(() => {});
+  /** Deleting does not free a file that restic still has open. The clone of an earlier release may have links to the member's files. */
+  protected async release(directories: readonly string[]): Promise<void> {
+    for (const directory of directories)
+      for await (const { name, type, part } of dataTree(directory, 'own'))
+        if (type === 'file' && part === undefined) await truncate(join(directory, name)).catch(() => {});
   }
 }

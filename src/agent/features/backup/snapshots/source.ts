@@ -1,6 +1,7 @@
 /** The member whose files a snapshot copies: the steps before and after its lock, each with its own limit. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { CatalogFile } from '../../../../backup/snapshots/completeness.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
@@ -15,6 +16,7 @@ import {
   unlessRefused,
   writeRecordFile,
 } from '../../databaseSettings/record.ts';
+import { readCatalog } from './catalog.ts';
 import type { SnapshotContext, SnapshotMember } from './context.ts';
 import { needOf, primaryIn } from './lockWatch.ts';
 import type { Passes } from './passes.ts';
@@ -87,6 +89,16 @@ export class SourceMember {
     if (record === null) return undefined;
     await writeRecordFile(path, record).catch(() => removeRecordFile(path));
     return record.settings;
+  }
+
+  /** Empty if the server refuses to list it, as it does while a view is invalid. mongod may be restarting. */
+  async catalog(): Promise<readonly CatalogFile[]> {
+    let files: readonly CatalogFile[] | null = null;
+    await this.#until("the member's catalog could not be read", REPLICATION_LIMIT, async () => {
+      files = await this.server.withMember(readCatalog).catch(unlessRefused);
+      return true;
+    });
+    return files ?? [];
   }
 
   /** Waits for the writes that the primary has now. */

@@ -154,7 +154,7 @@ export class Spool {
     await removeSpool(dataPath);
     this.#stopCleaner = removeIfAgentDies(spoolDirectory(dataPath));
     await mkdir(spoolDirectory(dataPath), { mode: 0o700 }).catch(() => {});
-    watchFreeSpace(dataPath, signal, ({ freeBytes, totalBytes }) => {
+    watchFreeSpace(dirname(dataPath), signal, ({ freeBytes, totalBytes }) => {
       if (this.#onDisk > 0 && freeBytes < cloneReserve(totalBytes) / 2)
         fail(
           new Error(`the spool was deleted, because only ${formatBytes(freeBytes)} of its volume was free`),

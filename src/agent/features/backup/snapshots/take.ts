@@ -14,8 +14,10 @@ import { bounded, systemClock } from '../../../../system/clock.ts';
 import { removeRecordFile } from '../../databaseSettings/record.ts';
 import type { JobResult } from '../queue/queue.ts';
 import { ArchiveLag } from './archiveLag.ts';
+import { requireComplete } from './catalog.ts';
 import { type SnapshotContext, type SnapshotMember, unlessCancelled } from './context.ts';
 import { Copier, FIRST_PASS } from './copier.ts';
+import { removeAnchors, storableParts } from './files.ts';
 import { Passes } from './passes.ts';
 import { SourceMember } from './source.ts';
 import { unlock } from './underLock.ts';
@@ -68,6 +70,7 @@ class Snapshot {
     if (sentAfter !== undefined) return this.#recover(restic);
     this.#context.save({ sentAfter: '', request: { ...request, name } });
     const path = await realpath(this.#member.dataPath());
+    await storableParts(path);
     if (await this.#source.server.isLocked()) throw new Error('the member is already under fsyncLock');
     await this.#source.endSampling();
     void this.#archiveLag.watch((work) => this.#source.server.withMember(work), this.#ended.signal);
@@ -85,7 +88,13 @@ class Snapshot {
     await copier.flush();
     await this.#prepare(restic);
     this.#leftovers = { restic, tags: [name] };
+    const catalog = await this.#source.catalog();
     const { lastWrite, settings, ...copy } = await copier.copy();
+    await this.#passes.read(
+      'comparing the snapshot with the catalog',
+      { restic, signal: this.#signal },
+      (read) => requireComplete(read, copy.id, catalog, () => this.#source.catalog()),
+    );
     const metadata: SnapshotMetadata = {
       ...copy,
       addedBytes: this.#passes.addedBytes,
@@ -113,7 +122,8 @@ class Snapshot {
   async cleanUp(): Promise<void> {
     this.#ended.abort();
     this.#source.server.close();
-    await removeRecordFile(this.#member.dataPath()).catch(() => {});
+    for (const remove of [removeRecordFile, removeAnchors])
+      await remove(this.#member.dataPath()).catch(() => {});
     // restic would lock the repository against the other parts.
     if (this.#leftovers === null || this.#job.part === 'later') return;
     const { restic, tags } = this.#leftovers;

@@ -13,7 +13,14 @@ const SIZES = {
   'shop.large': GIB,
 };
 const catalog = Object.keys(SIZES).map((namespace) => ({ namespace, uuid: namespace, files: [namespace] }));
-const contents = { tree: '', size: 0, oplogSize: 0, files: new Map(Object.entries(SIZES)) };
+const contents = {
+  tree: '',
+  size: 0,
+  oplogSize: 0,
+  links: [],
+  backupFile: null,
+  files: new Map(Object.entries(SIZES)),
+};
 
 function chosenOverTime(available: number): readonly string[] {
   const survey = { catalog, changes: new CatalogHistory(catalog, 0n) };

@@ -1,4 +1,4 @@
-import { formatBytes, formatList } from '../../../../base/units.ts';
+import { type Bytes, formatBytes, formatList } from '../../../../base/units.ts';
 import { isAdoptionAt, isBackupsOnly, isTakingOver } from '../../core/activity/adoption.ts';
 import { syncPercent } from '../../core/activity/seeding.ts';
 import { findView } from '../../core/cluster.ts';
@@ -14,6 +14,7 @@ import {
   quorumOf,
 } from '../../core/interpret.ts';
 import { ended, type OperationRule } from '../../core/operations/rule.ts';
+import { switchRefusal, volumeFreeBytes, volumeUsedBytes } from '../../core/outsideData.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import { withDamage } from '../damage.ts';
@@ -24,7 +25,11 @@ export const RESYNC: OperationRule<'Resync'> = {
   refuse: (input, { spec }) => {
     const view = findView(input, spec.member);
     if (view === undefined) return `member ${spec.member} does not exist`;
-    return rebuildRefusal(input, view) ?? (spec.discardData ? null : lackOfSpace(input, view));
+    return (
+      rebuildRefusal(input, view) ??
+      outsideRefusal(input, view) ??
+      (spec.discardData ? null : lackOfSpace(input, view))
+    );
   },
   waitFor: (input, { spec }) => rebuildObstacle(input, spec.member),
   isRepair: (input, { spec }) => {
@@ -95,10 +100,26 @@ export function rebuildRefusal(input: PlannerInput, view: MemberView): string | 
     : null;
 }
 
-function lackOfSpace(input: PlannerInput, { member, facts }: MemberView): string | null {
+function copyBytes(input: PlannerInput, { member, facts }: MemberView): Bytes {
   const source = isBackupsOnly(input.state) ? facts : primaryOf(setMembers(input, member))?.facts;
-  const needed = source?.volume?.usedBytes ?? 0;
-  const free = facts?.volume?.freeBytes ?? needed;
+  return source?.volume?.usedBytes ?? 0;
+}
+
+/** The copy goes to the volume, where deleting data that is on other disks makes no room. */
+function outsideRefusal(input: PlannerInput, view: MemberView): string | null {
+  if (view.facts?.volume?.outside === undefined) return null;
+  const [needed, room] = [
+    copyBytes(input, view),
+    (volumeFreeBytes(view) ?? 0) + (volumeUsedBytes(view) ?? 0),
+  ];
+  if (room >= needed) return switchRefusal(view);
+  return `the copy needs about ${formatBytes(needed)} on the volume of ${view.member.name}, which has room for ${formatBytes(room)}, and does not use the disks that its links or mount points lead to; add space, or replace the member`;
+}
+
+function lackOfSpace(input: PlannerInput, view: MemberView): string | null {
+  const { member } = view;
+  const needed = copyBytes(input, view);
+  const free = volumeFreeBytes(view) ?? needed;
   return free >= needed
     ? null
     : `the copy needs about ${formatBytes(needed)}, and the disk of ${member.name} has ${formatBytes(free)} free; add space, or ${input.desired.kubernetes ? 'set spec.discardData' : 'pass --discard-data'} to delete the member's data first${mayHoldOnlyCopy(member) ? ', and lose the writes that only it has' : ''}`;

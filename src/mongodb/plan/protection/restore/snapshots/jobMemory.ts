@@ -1,7 +1,9 @@
 /** Whether restic and a temporary mongod fit beside the running members. */
+
 import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
 import { JOB_MEMORY } from '../../../../../protocol/recovery.ts';
 import type { MemberView } from '../../../core/interpret.ts';
+import { volumeFreeBytes } from '../../../core/outsideData.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 
 /** A mongod on an empty directory. */
@@ -14,8 +16,7 @@ const SUGGESTION_STEP: Bytes = 128 * MIB;
 export const neighbours = ({ all }: PlannerInput, { member }: MemberView): readonly MemberView[] =>
   all.filter((other) => other.member.host === member.host);
 
-export const freeSpace = ({ facts }: MemberView): Bytes =>
-  facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
+export const freeSpace = (view: MemberView): Bytes => volumeFreeBytes(view) ?? Number.POSITIVE_INFINITY;
 
 /** The memory that a member has for a job; unlimited if that is unknown. */
 export const availableMemory = ({ facts }: MemberView): Bytes =>

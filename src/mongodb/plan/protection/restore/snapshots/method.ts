@@ -9,6 +9,7 @@ import { JOB_MEMORY } from '../../../../../protocol/recovery.ts';
 import { namesPbm } from '../../../core/activity/backup.ts';
 import { awaitsClone, damageOf } from '../../../core/activity/restore.ts';
 import { type MemberView, majority } from '../../../core/interpret.ts';
+import { switchRefusal, volumeUsedBytes } from '../../../core/outsideData.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { Desired, State } from '../../../core/types.ts';
 import { snapshotRefusal } from '../../backup/snapshots/snapshots.ts';
@@ -101,7 +102,7 @@ function shortageOf(input: PlannerInput, view: MemberView, load: Load): Shortage
 /** An agent that has not measured its data gets the benefit of the doubt. */
 const fitsAlone = (input: PlannerInput, view: MemberView, load: Load): boolean =>
   neighbours(input, view).reduce(
-    (sum, { facts }) => sum + (facts?.volume?.usedBytes ?? Number.POSITIVE_INFINITY),
+    (sum, other) => sum + (volumeUsedBytes(other) ?? Number.POSITIVE_INFINITY),
     freeSpace(view),
   ) >= spaceNeeded(input, view, load);
 
@@ -159,6 +160,8 @@ function strategy(
   source: RestoreSource,
 ): Result<RestoreStrategy, RestoreProblem> {
   const { state } = input;
+  const [mounted] = input.all.flatMap((view) => switchRefusal(view) ?? []);
+  if (mounted !== undefined) return refused('backup', mounted);
   const noBackup = input.desired.backup
     ? (whyNoBackup(input, true) ?? whyNoSnapshot(input, input.desired.backup.storage))
     : NO_POLICY;

@@ -312,6 +312,27 @@ test.each([
   expect(f.preview()).toContain(expected);
 });
 
+const linkedOut = (name: string, kind: 'link' | 'mount', volumeFreeBytes: number): Partial<MemberFacts> => ({
+  volume: {
+    id: 'volume',
+    totalBytes: 900 * GIB,
+    freeBytes: 500 * GIB,
+    usedBytes: 400 * GIB,
+    outside: { parts: [{ name, kind, target: '/big' }], bytes: 400 * GIB, volumeFreeBytes },
+  },
+});
+
+test.each([
+  [linkedOut('', 'link', 50 * GIB), 'prepareData openSnapshot'],
+  [linkedOut('', 'link', MIB), 'more than deleting its data would free'],
+  [linkedOut('shop', 'mount', MIB), 'more than deleting its data would free'],
+  [linkedOut('', 'mount', 50 * GIB), 'is a mount point, which cannot be set aside'],
+])('data on other disks makes no room on the volume: %#', (facts, expected) => {
+  const f = new Fixture({ previousData: 'Discard' });
+  f.facts(ALL, facts);
+  expect(f.preview()).toContain(expected);
+});
+
 test('members that share too little memory prepare in turn, and waiting does not make them late', () => {
   const f = new Fixture();
   f.state = { ...f.state, members: f.state.members.map((member) => ({ ...member, host: 'db1' })) };
