@@ -104,3 +104,11 @@ test.skipIf(process.getuid?.() !== 0)(
     }
   },
 );
+
+test('a link to a disk that has failed does not keep a member from getting a new data directory', async () => {
+  rmSync(paths.data, { recursive: true });
+  symlinkSync(join(root, 'failed'), paths.data);
+  await prepareMove(paths);
+  await switchDirectory(paths, marker(), FORWARD);
+  expect([readdirSync(paths.data), readDataFacts(paths, marker()).setAside]).toEqual([[], [0]]);
+});

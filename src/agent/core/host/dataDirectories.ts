@@ -5,7 +5,7 @@
  * The marker is the commit point: after a crash, `finishSwitch` moves the directory that it names into place.
  */
 
-import { existsSync, readdirSync, readlinkSync, rmdirSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, readlinkSync, rmdirSync, rmSync, symlinkSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { basename, isAbsolute, join } from 'node:path';
 import { BelayError } from '../../../base/error.ts';
@@ -47,7 +47,9 @@ export async function switchDirectory(paths: Paths, volume: VolumeRecord, goal: 
     // Deleting comes first, because a full disk has no room for the marker.
     if (goal.discard && current === goal.replaces) await removeData(paths, paths.data);
     makeFolder(keptPath(paths));
-    if (existsSync(paths.data)) renameDurablySync(paths.data, keptPath(paths, current));
+    // The data directory may be a link to a disk that has failed.
+    if (lstatSync(paths.data, { throwIfNoEntry: false }))
+      renameDurablySync(paths.data, keptPath(paths, current));
     makeFolder(keptPath(paths, directory));
   }
   const { newestRun: _, ...rest } = volume;

@@ -7,7 +7,7 @@ import { isDatabaseFile } from '../../../backup/snapshots/completeness.ts';
 import type { OutsidePart } from '../../../protocol/dataDirectory.ts';
 import { readMounts } from '../../../system/mounts.ts';
 
-/** A snapshot's temporary directories on other disks begin with this. No database has a dot in its name. */
+/** A snapshot's temporary files on other disks begin with this. No database has a dot in its name. */
 export const SNAPSHOT_PREFIX = 'belay.snapshot-';
 /** `DB/collection` and `DB/index` are the deepest directories of mongod. The limit also ends a cycle of links. */
 const MAX_DEPTH = 2;

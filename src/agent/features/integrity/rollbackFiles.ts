@@ -1,11 +1,11 @@
 /** Moves the files that mongod writes during a rollback out of the data directory, which a resync or restore replaces. */
-import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { attempt } from '../../../base/attempt.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { OwnerMarker } from '../../../protocol/facts.ts';
 import { MAX_ROLLBACK_NAMESPACES } from '../../../protocol/integrity.ts';
-import { makeFolder } from '../../../system/files.ts';
+import { makeFolder, syncFolder } from '../../../system/files.ts';
 import { preserve } from '../../core/host/preserved.ts';
 import type { Layout } from '../../core/layout.ts';
 import type { Evidence } from './logEvidence.ts';
@@ -18,6 +18,18 @@ const MAX_FILE_NAME = 255;
 
 /** Sessions, sharding metadata and PBM's heartbeats. Applications lose nothing with them. */
 export const isBookkeeping = (namespace: string): boolean => /^(config\.|local\.|admin\.pbm)/.test(namespace);
+
+/** Copies the files if the data directory is on another disk than its volume. */
+function move(from: string, to: string): void {
+  try {
+    renameSync(from, to);
+  } catch (failure) {
+    if ((failure as NodeJS.ErrnoException).code !== 'EXDEV') throw failure;
+    cpSync(from, to, { recursive: true });
+    for (const path of [...readdirSync(to).map((name) => join(to, name)), to, dirname(to)]) syncFolder(path);
+    rmSync(from, { recursive: true });
+  }
+}
 
 /**
  * Preserves the rollbacks since the last call as one directory, with a subdirectory for each collection. The log adds the
@@ -41,7 +53,7 @@ export function preserveRollbacks(
   const stage = (directory: string, name: string): void => {
     const isUsable = name.length <= MAX_FILE_NAME && !existsSync(join(staging, name));
     makeFolder(staging);
-    renameSync(join(source, directory), join(staging, isUsable ? name : `${directory}-${now}`));
+    move(join(source, directory), join(staging, isUsable ? name : `${directory}-${now}`));
   };
   for (const uuid of attempt(() => readdirSync(source), []).filter((name) => COLLECTION_UUID.test(name))) {
     const namespace = files.find((file) => file.uuid === uuid)?.namespace ?? uuid;

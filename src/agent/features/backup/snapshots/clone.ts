@@ -14,7 +14,7 @@ import { removeIfAgentDies, watchFreeSpace } from './scratch.ts';
 export const FILES_AT_ONCE = 3;
 
 /** In a clone's root: the directories on other disks that have a part of the clone, one on each line. */
-const OUTSIDE_FILE = 'outside';
+const OUTSIDE_FILE = 'belay-other-disks';
 
 /** The snapshot cannot use this kind of clone. Another method may still work. */
 export class CloneFailure extends Error {}

@@ -1,6 +1,6 @@
 /** The files of a data directory that a snapshot stores. */
 
-import { mkdir, rm, stat, utimes } from 'node:fs/promises';
+import { rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join, matchesGlob } from 'node:path';
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import {
@@ -28,7 +28,7 @@ const EXCLUDED = [
 
 /**
  * restic stores a link as a link, unless one of its arguments is a path through that link. Then it stores a directory with all
- * its files. So each linked directory gets an empty one with this name, which is an argument.
+ * its files. So each linked directory gets an empty file with this name, which is an argument, and fits on a full disk.
  */
 const ANCHOR = `${SNAPSHOT_PREFIX}anchor`;
 
@@ -62,13 +62,13 @@ export async function storableParts(dataPath: string): Promise<readonly PartEntr
 /** Creates the anchors in these linked directories of `path`, and returns them as restic's arguments. */
 export async function anchorsIn(path: string, linked: readonly string[]): Promise<readonly string[]> {
   const anchors = linked.map((name) => join(path, name, ANCHOR));
-  for (const anchor of anchors) await mkdir(anchor, { recursive: true, mode: 0o700 });
+  for (const anchor of anchors) await writeFile(anchor, '');
   return anchors;
 }
 
 export async function removeAnchors(dataPath: string): Promise<void> {
   for (const { name, type } of await partsOf(dataPath))
-    if (type === 'directory') await rm(join(dataPath, name, ANCHOR), { recursive: true, force: true });
+    if (type === 'directory') await rm(join(dataPath, name, ANCHOR), { force: true });
 }
 
 /** restic's arguments for the member's own files. `path` has no link in it. */
