@@ -60,6 +60,7 @@ export class OnlineSet {
   readonly client: MongoClient;
   readonly members: readonly MongoClient[];
   readonly storage: { readonly type: 'filesystem'; readonly path: string };
+  usesReflinks = false;
   #taken = 0;
 
   private constructor(set: ExternalSet) {
@@ -174,7 +175,10 @@ export class OnlineSet {
       member: {
         ...member,
         lock: new FsyncLock({ ...member, path: `${external.directory}/fsync-lock` }),
-        clones: [new ReflinkClone(() => '/nonexistent/data'), new Observed(member as never)],
+        clones: [
+          new ReflinkClone(this.usesReflinks ? member.dataPath : () => '/nonexistent/data'),
+          new Observed(member as never),
+        ],
       },
       signal: new AbortController().signal,
       entry: () => ({ request: { startedAt: Date.now() }, mayLock: true }),

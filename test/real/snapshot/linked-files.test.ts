@@ -1,7 +1,16 @@
 // @builds 7.0 8.0 8.3
 /** The agent's snapshots of a data directory with links and mount points, and their comparison with the catalog. The tests build on each other. */
 import { execFileSync } from 'node:child_process';
-import { globSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  globSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { partsOf } from '../../../src/agent/core/host/dataTree.ts';
 import { proveSnapshot } from '../../../src/agent/features/snapshotRestore/proof/job.ts';
@@ -16,6 +25,7 @@ import { MONGODB } from '../../support/mongodb.ts';
 import { OnlineSet, type Taken } from '../../support/onlineSnapshots.ts';
 import { resticBuild } from '../../support/restic.ts';
 import { recoveryContext } from '../../support/snapshotSource.ts';
+import { canMountXfs, XfsDisk } from '../../support/xfs.ts';
 
 /** The member with a directory for each database, and one for its indexes. */
 const MEMBER = 1;
@@ -26,6 +36,7 @@ const disk = otherDisk();
 let db: OnlineSet;
 let data: string;
 let last: Taken;
+let xfs: XfsDisk | undefined;
 
 const restic = async () => ({
   build: await resticBuild(),
@@ -88,6 +99,7 @@ beforeAll(async () => {
     .insertOne({}, { writeConcern: { w: 2 } });
 });
 afterAll(async () => {
+  xfs?.unmount();
   await db?.stop();
   rmSync(disk, { recursive: true, force: true });
 });
@@ -189,6 +201,21 @@ test('a data directory that is itself a link is stored as plain files', async ()
   await whileStopped(() => linkOut(data, disk));
   await expectBothMethods();
 });
+
+test.skipIf(!canMountXfs)(
+  'reflinks clone the files behind chains of links, also if the volume is a link',
+  async () => {
+    xfs = new XfsDisk(`${db.set.dir}/xfs`);
+    const moveToXfs = (path: string) => linkOut(realpathSync(path), `${db.set.dir}/xfs`);
+    const parts = ['bulk/index', 'bulk', 'journal', ''].map((name) => `${data}/${name}`);
+    await whileStopped(() => [...parts, db.set.member(MEMBER).directory].map(moveToXfs));
+    const { hashes } = await db.take(MEMBER);
+    db.usesReflinks = true;
+    const taken = await db.take(MEMBER).finally(() => (db.usesReflinks = false));
+    expect([taken.snapshot.method, taken.rejections, leftovers()]).toEqual(['reflink', [], '']);
+    await db.expectExact({ ...taken, hashes });
+  },
+);
 
 test.skipIf(process.getuid?.() !== 0)(
   'a mounted directory is stored too, but a link to a single file is refused',
