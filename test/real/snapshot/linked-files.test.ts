@@ -1,16 +1,7 @@
 // @builds 7.0 8.0 8.3
 /** The agent's snapshots of a data directory with links and mount points, and their comparison with the catalog. The tests build on each other. */
 import { execFileSync } from 'node:child_process';
-import {
-  globSync,
-  mkdirSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { globSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { partsOf } from '../../../src/agent/core/host/dataTree.ts';
 import { proveSnapshot } from '../../../src/agent/features/snapshotRestore/proof/job.ts';
@@ -105,16 +96,22 @@ afterAll(async () => {
 });
 
 test('a snapshot fails if the file of a collection is missing or empty, and leaves nothing behind', async () => {
-  await db.command(MEMBER, { fsync: 1 });
+  last = await db.take(MEMBER);
   const [file = ''] = globSync(`${data}/crm/collection/*.wt`);
-  await db.take(MEMBER).then((taken) => (last = taken));
-  renameSync(file, `${db.set.dir}/aside`);
-  onTestFinished(() => renameSync(`${db.set.dir}/aside`, file));
-  await expect(db.take(MEMBER, {}, TWO_PASSES)).rejects.toThrow(
+  // mongod would crash on its own file. The number of the clone's files stays the same.
+  const cloned = `${db.set.member(MEMBER).directory}/snapshot-links${file}`;
+  const replaceWith = (name: string) => ({
+    inPause: async () => {
+      rmSync(cloned);
+      writeFileSync(name, '');
+    },
+  });
+  await expect(db.take(MEMBER, replaceWith(`${cloned}.other`))).rejects.toThrow(
     /incomplete: it lacks .*collection crm\.idle/,
   );
-  writeFileSync(file, '');
-  await expect(db.take(MEMBER)).rejects.toThrow(/incomplete: .*collection crm\.idle\) has only 0/);
+  await expect(db.take(MEMBER, replaceWith(cloned))).rejects.toThrow(
+    /incomplete: .*collection crm\.idle\) has only 0/,
+  );
   expect(storedIds()).toEqual([last.snapshot.id]);
 });
 
