@@ -41,6 +41,12 @@ export interface CloneContents {
   readonly restoredBytes: Bytes;
 }
 
+async function linkToEmpty(link: string, directory: string): Promise<void> {
+  await rm(directory, { recursive: true, force: true });
+  for (const each of [directory, dirname(link)]) await mkdir(each, { recursive: true, mode: 0o700 });
+  await symlink(directory, link);
+}
+
 /** An attempt calls `create`, `prepare`, `capture` under the lock, `complete`, `verify` after restic, and in any case `discard`. */
 export abstract class Clone {
   abstract readonly method: 'reflink' | 'online';
@@ -49,7 +55,7 @@ export abstract class Clone {
   /** Creating and deleting never overlap. */
   #last: Promise<unknown> = Promise.resolve();
   #stopCleaners: (() => void)[] = [];
-  /** A path on each disk that has a part of the clone. */
+  /** A directory on each disk that has files of the database. */
   #disks: readonly string[] = [];
 
   constructor(dataPath: () => string) {
@@ -75,25 +81,15 @@ export abstract class Clone {
     const file = parts.find(({ type }) => type === 'file');
     if (file !== undefined) throw new CloneFailure(`${outsideText(file.part)}, so it cannot be cloned`);
     const [{ root }, disks] = [this, parts.map(({ part }) => part.target)];
-    const copy = join(root, path);
-    this.#disks = [dirname(root), ...disks];
+    const [copy, names] = [join(root, path), parts.map(({ name }) => name)];
+    this.#disks = names.includes('') ? disks : [this.dataPath(), ...disks];
     this.#stopCleaners = [root, ...disks.map(this.#partIn)].map(removeIfAgentDies);
-    let anchors: readonly string[] = [];
-    await this.step(undefined, async () => {
-      await mkdir(dirname(copy), { recursive: true, mode: 0o700 });
+    const anchors = await this.step(undefined, async () => {
+      await mkdir(root, { recursive: true, mode: 0o700 });
       if (parts.length > 0) await writeFile(join(root, OUTSIDE_FILE), disks.join('\n'), { flush: true });
-      for (const { name, part } of parts) {
-        const directory = this.#partIn(part.target);
-        await rm(directory, { recursive: true, force: true });
-        await mkdir(directory, { mode: 0o700 });
-        await mkdir(dirname(join(copy, name)), { recursive: true, mode: 0o700 });
-        await symlink(directory, join(copy, name));
-      }
+      for (const { name, part } of parts) await linkToEmpty(join(copy, name), this.#partIn(part.target));
       await mkdir(copy, { recursive: true, mode: 0o700 });
-      anchors = await anchorsIn(
-        copy,
-        parts.map(({ name }) => name),
-      );
+      return anchorsIn(copy, names);
     });
     // restic stores a relative path as it is given.
     const paths = [copy, ...anchors].map((each) => `.${each.slice(root.length)}`);
@@ -105,10 +101,13 @@ export abstract class Clone {
   /** Watches the free space. */
   async prepare({ signal, fail }: CloneAttempt): Promise<void> {
     signal.throwIfAborted();
-    for (const [index, disk] of this.#disks.entries())
+    for (const disk of this.#disks)
       watchFreeSpace(disk, signal, ({ freeBytes, totalBytes }) => {
         if (freeBytes >= cloneReserve(totalBytes)) return;
-        const [free, place] = [formatBytes(freeBytes), index === 0 ? 'its volume' : `the disk of ${disk}`];
+        const [free, place] = [
+          formatBytes(freeBytes),
+          disk === this.dataPath() ? 'its volume' : `the disk of ${disk}`,
+        ];
         fail(new CrowdedClone(`the clone was deleted, because only ${free} of ${place} was free`));
       });
     // restic may take a while to stop.
@@ -140,8 +139,8 @@ export abstract class Clone {
   }
 
   /** Runs one step of the creation, whose every error is a `CloneFailure`. */
-  protected step(signal: AbortSignal | undefined, work: () => Promise<void>): Promise<void> {
-    return this.#inTurn(async () => (signal?.aborted ? undefined : work()))
+  protected step<T>(signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
+    return this.#inTurn(() => (signal?.aborted ? Promise.reject(signal.reason) : work()))
       .catch((error) => {
         throw error instanceof CloneFailure
           ? error

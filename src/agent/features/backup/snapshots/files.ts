@@ -52,10 +52,10 @@ export async function* dataFiles(dataPath: string): AsyncGenerator<TreeEntry> {
 /** The links and mount points of a data directory. Throws for a link to one of the database's files, which restic cannot follow. */
 export async function storableParts(dataPath: string): Promise<readonly PartEntry[]> {
   const parts = (await partsOf(dataPath)).filter(({ name }) => !isExcluded(name));
-  const { name, part } = parts.find(({ type, part }) => type === 'file' && part.kind === 'link') ?? {};
-  if (part === undefined) return parts;
+  const link = parts.find(({ type, part }) => type === 'file' && part.kind === 'link');
+  if (link === undefined) return parts;
   throw new Error(
-    `${join(dataPath, name ?? '')} is a symbolic link to the file ${part.target}, and a snapshot follows only links to directories; stop the member and move the file back, or resync the member`,
+    `${join(dataPath, link.name)} is a symbolic link to the file ${link.part.target}, and a snapshot follows only links to directories; stop the member and move the file back, or resync the member`,
   );
 }
 
@@ -74,17 +74,13 @@ export async function removeAnchors(dataPath: string): Promise<void> {
 /** restic's arguments for the member's own files. `path` has no link in it. */
 export async function liveArguments(path: string, more: readonly string[] = []): Promise<readonly string[]> {
   const parts = (await storableParts(path)).filter(({ name }) => name !== '' && !more.includes(name));
-  const linked = parts.filter(({ type, part }) => type === 'directory' && part.kind === 'link');
-  const unrelated = parts.filter(({ type }) => type === 'other').map(({ name }) => escaped(name));
+  const linked = parts.flatMap(({ name, type, part }) =>
+    type === 'directory' && part.kind === 'link' ? name : [],
+  );
+  const unrelated = parts.flatMap(({ name, type }) => (type === 'other' ? escaped(name) : []));
   const excluded = [...EXCLUDED, '**/lost+found', `**/${SNAPSHOT_PREFIX}*`, ...unrelated, ...more];
-  return [
-    path,
-    ...(await anchorsIn(
-      path,
-      linked.map(({ name }) => name),
-    )),
-    ...excluded.map((name) => `--exclude=${escaped(path)}/${name}`),
-  ];
+  const options = excluded.map((name) => `--exclude=${escaped(path)}/${name}`);
+  return [path, ...(await anchorsIn(path, linked)), ...options];
 }
 
 /** The space that the files take without the journal, most of which is preallocated. */

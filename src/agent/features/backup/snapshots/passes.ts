@@ -63,15 +63,8 @@ export class Passes {
   }
 
   /** Uploads the files as restic reads them. */
-  async run(activity: string, options: PassOptions): Promise<Pass> {
-    const ended = new AbortController();
-    const running = this.#start({ ...options, signal: AbortSignal.any([options.signal, ended.signal]) });
-    try {
-      return await this.watch(activity, options.signal, STALL_LIMIT, running);
-    } finally {
-      ended.abort();
-      await running.catch(() => {});
-    }
+  run(activity: string, options: PassOptions): Promise<Pass> {
+    return this.#watched(activity, options.signal, (signal) => this.#start({ ...options, signal }));
   }
 
   /** restic reads the files into a spool when `hold` lets it. The spool is uploaded once `hold` has returned. */
@@ -105,18 +98,28 @@ export class Passes {
   }
 
   /** Lets `work` read from the repository. */
-  async read(
+  read(
     activity: string,
     { restic, signal: outer }: Pick<PassOptions, 'restic' | 'signal'>,
     work: (read: ReadRestic) => Promise<void>,
   ): Promise<void> {
-    const ended = new AbortController();
-    const run = this.reporting(AbortSignal.any([outer, ended.signal]));
-    const running = this.#uplink.serve(restic, (served) =>
-      work((args, reader) => runUnlocked(served, args, { ...run, ...reader })),
+    return this.#watched(activity, outer, (signal) =>
+      this.#uplink.serve(restic, (served) =>
+        work((args, reader) => runUnlocked(served, args, { ...this.reporting(signal), ...reader })),
+      ),
     );
+  }
+
+  /** Ends the work if it stalls, and waits until it has ended. */
+  async #watched<T>(
+    activity: string,
+    signal: AbortSignal,
+    work: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const ended = new AbortController();
+    const running = work(AbortSignal.any([signal, ended.signal]));
     try {
-      await this.watch(activity, outer, STALL_LIMIT, running);
+      return await this.watch(activity, signal, STALL_LIMIT, running);
     } finally {
       ended.abort();
       await running.catch(() => {});
