@@ -87,15 +87,14 @@ test('a new snapshot is online and proven, and a clone on the same host leaves i
   expect(proof).toMatchObject({ state: 'Proven' });
   const copy = await clone(stack, 'copy', { ...SPEC, dataSource: { backup: 'whole' } });
   expect(await contents(copy)).toEqual({ 'shop.orders': range(50) });
-  await copy.delete();
   await insert(db, 'shop.orders', [50]);
   await db.crash(await db.member({}));
   expect(await contents(db)).toEqual({ 'shop.orders': range(51) });
 });
 
 test('a restore says that it puts the files on the volume, and its undo returns to the linked ones', async () => {
-  const plan = await stack.run('restore', 'create', 'shop', '--backup', 'whole', '--plan');
-  expect(plan.replace(/\s+/g, ' ')).toMatch(/journal is a link to .* all restored files go to its volume/);
+  const { out } = await stack.belay(['restore', 'create', 'shop', '--backup', 'whole', '--plan']);
+  expect(out).toMatch(/journal is a link to .* all restored files go to its volume/);
   const before = readdirSync(`${data}/shop`);
   await restore(db, 'back', { backup: 'whole' });
   expect(JSON.stringify(await untilRestore(stack, 'back'))).toContain("files are on the member's volume");
