@@ -11,8 +11,8 @@ const tableName = fc
 const whole = (names: readonly string[]) => new Map(names.map((name) => [name, MIB]));
 const catalogOf = (names: readonly string[]) => names.map((name) => ({ name, checkpointBytes: MIB }));
 
-test('a snapshot is incomplete if and only if a file of the catalog is missing, short, or behind a link', () =>
-  fc.assert(
+test('a snapshot is incomplete if and only if a file of the catalog is missing, short, or behind a link', async () => {
+  await fc.assert(
     fc.property(
       fc.uniqueArray(tableName, { minLength: 1 }),
       fc.constantFrom('none', 'missing', 'short', 'link', 'linked directory', 'linked journal'),
@@ -33,7 +33,8 @@ test('a snapshot is incomplete if and only if a file of the catalog is missing, 
         else expect(reason).toContain(link === undefined ? name : `a symbolic link in place of ${link}`);
       },
     ),
-  ));
+  );
+});
 
 test('of 100,000 collections with an index each, the reason names one file and counts the others', () => {
   const names = Array.from({ length: 200_000 }, (_, index) => `db${index % 100}/${index}.wt`);

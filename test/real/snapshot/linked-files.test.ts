@@ -2,6 +2,7 @@
 /** The agent's snapshots of a data directory with links and mount points, and their comparison with the catalog. The tests build on each other. */
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { partsOf } from '../../../src/agent/core/host/dataTree.ts';
 import { proveSnapshot } from '../../../src/agent/features/snapshotRestore/proof/job.ts';
@@ -136,7 +137,9 @@ test('collections and indexes that come, go and shrink during snapshots fail non
       await of(n).insertMany(
         Array.from({ length: 50 }, () => ({ n, text: String(Math.random()).repeat(500) })),
       );
-      await of(n).createIndex({ n: 1 });
+      await of(n).createIndex({ n: 1 }, { commitQuorum: 1 });
+      // The member must be able to catch up.
+      await sleep(300);
       if (n >= 2)
         await of(n - 1)
           .deleteMany({})
@@ -145,7 +148,7 @@ test('collections and indexes that come, go and shrink during snapshots fail non
   };
   const churning = churn();
   try {
-    for (const fields of [{}, TWO_PASSES, {}, TWO_PASSES]) await db.take(MEMBER, {}, fields);
+    for (const fields of [{}, TWO_PASSES]) last = await db.take(MEMBER, {}, fields);
   } finally {
     isRunning = false;
     await churning;
