@@ -126,7 +126,8 @@ const REASONS: Record<string, string> = {
   'MongoDB.security.tls.certsSecretPrefix': 'the keys go only to members, and into the record like passwords',
   'MongoDB.dataSource.storage':
     'secrets only enter the store, from an approved storage and within their namespace',
-  'Restore.namespaces': 'these are collections',
+  ...each('these are collections', 'Restore.namespaces', 'chooseRestoreTarget.namespaces'),
+  'chooseRestoreTarget.storage': "it only filters the Backups of the request's namespace",
   'RestoreDrill.storage': 'a drill reads backups, and no record',
   'Event.regarding.namespace': 'only Belay writes events',
   'recoverDatabase.pending': 'it needs an admin, and the role with which the documents could be applied',

@@ -6,9 +6,9 @@ import { type Core, openCore } from './composition/core.ts';
 import { type Databases, openDatabases } from './composition/databases.ts';
 import type { ControlPlaneOptions, Shutdown } from './composition/options.ts';
 import { openState } from './composition/state.ts';
+import { OutdatedStatuses } from './core/outdated.ts';
 import { readinessOf } from './core/readiness.ts';
 import { Pods } from './features/pods/pods.ts';
-import { OutdatedStatuses } from './objects/outdated.ts';
 
 export interface ControlPlane extends Core, Databases {
   readonly pods: Pods;

@@ -18,8 +18,8 @@ import type { WorkGroup } from '../system/work.ts';
 import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
 import type { OidcOptions } from './auth/oidc.ts';
+import type { OutdatedStatuses } from './core/outdated.ts';
 import type { Releases } from './core/releases.ts';
-import type { OutdatedStatuses } from './objects/outdated.ts';
 
 export type { Identity };
 

@@ -1,8 +1,8 @@
 import type { Informer, ObjectChanged } from '../../engine/informer.ts';
 import type { ListQuery, ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import type { ArchiveEnds } from '../../mongodb/effects/protection/backup/archiveEnds.ts';
+import type { OutdatedStatuses } from '../core/outdated.ts';
 import type { ApiDeps } from '../deps.ts';
-import type { OutdatedStatuses } from './outdated.ts';
 
 /**
  * The objects as the APIs and the metrics read them, so that none of these can show an outdated status as current. The store's

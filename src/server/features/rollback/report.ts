@@ -1,13 +1,10 @@
-import { formatMoment, type Millis } from '../../../base/units.ts';
+import type { Millis } from '../../../base/units.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import { listAll } from '../../../engine/listAll.ts';
-import { withTransitionTimes } from '../../../engine/status.ts';
 import type { Store } from '../../../engine/store.ts';
-import type { Health } from '../../../model/kinds/health.ts';
-import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-import { problemInfo } from '../../../model/kinds/problemTable.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import { SUPERSEDED } from '../../../protocol/fork.ts';
+import { type HaltCause, haltedStatus } from '../../core/haltedStatus.ts';
 
 export const ROLLED_BACK = 'StoreRolledBack';
 const ADOPT = "belay state adopt --data DIR on a control plane's machine";
@@ -22,7 +19,7 @@ export const supersededText = (witness: string): string =>
 /** Why the control plane has halted. `witness` is the host or storage that has shown a successor. */
 type Halt = { readonly needsRestart: boolean } | { readonly witness: string };
 
-function describe(halt: Halt, adopt: string): { reason: string; message: string; description: string } {
+function describe(halt: Halt, adopt: string): HaltCause {
   if ('witness' in halt)
     return {
       reason: SUPERSEDED,
@@ -35,48 +32,6 @@ function describe(halt: Halt, adopt: string): { reason: string; message: string;
       "the control plane's store went back in time, so this spec and status may be out of date and nothing is reconciled",
     description: `${halt.needsRestart ? 'restart the control planes, then ' : ''}run ${adopt}`,
   };
-}
-
-const UNKNOWN: Health = {
-  state: 'Unknown',
-  reads: 'Unknown',
-  writes: 'Unknown',
-  replicaSets: [],
-  problems: [],
-};
-
-/** The parts of the status that the report replaces. */
-const REPLACED: readonly unknown[] = ['Health', 'Blocked'];
-
-/** The status of a database that is not reconciled: its health is unknown, and the cause blocks it. */
-export function haltedStatus(
-  before: MongoDBStatus,
-  { reason, message, description }: ReturnType<typeof describe>,
-  generation: number,
-  now: Millis,
-): Readonly<Record<string, unknown>> {
-  const cause = { reason, message };
-  const conditions = [
-    { type: 'Ready', status: 'Unknown', observedGeneration: generation, ...cause },
-    { type: 'Blocked', status: 'True', observedGeneration: generation, ...cause },
-    ...before.conditions.filter(({ type }) => type !== 'Ready' && type !== 'Blocked'),
-  ];
-  const remedy = { action: 'Manual', description, losesData: false };
-  const earlier = (before.problems ?? []).filter(({ code }) => !REPLACED.includes(problemInfo(code)?.source));
-  const since = before.problems?.find(({ code }) => code === reason)?.since ?? formatMoment(now);
-  const block = { code: reason, since, message, remedies: [remedy], details: { members: [] } };
-  const status = {
-    ...before,
-    phase: 'Reconciling',
-    now: undefined,
-    message,
-    conditions,
-    health: UNKNOWN,
-    blocks: [{ ...cause, members: [] }],
-    problems: [block, ...earlier],
-    remedies: [{ reason, ...remedy }],
-  };
-  return withTransitionTimes(status, before, now);
 }
 
 /** Blocks the status of every database, which would otherwise still show the health that it had in the copy. */

@@ -7,7 +7,7 @@ import { conditionsOf } from '../../engine/status.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { storeFailureText } from '../../model/display/storeFailure.ts';
 import { knownStatus } from '../../mongodb/plan/status/status.ts';
-import { haltedStatus } from '../features/rollback/report.ts';
+import { haltedStatus } from './haltedStatus.ts';
 
 export const OUTDATED = 'StatusOutdated';
 
