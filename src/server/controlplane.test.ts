@@ -1,9 +1,12 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { makeTestCa } from '../../test/support/channel/pki.ts';
+import { startAgent } from '../../test/support/channel/rig.ts';
 import { silentLog } from '../../test/support/engine/bench.ts';
-import { HOUR } from '../base/units.ts';
+import type { Clock } from '../base/clock.ts';
+import { DAY, HOUR } from '../base/units.ts';
 import { joinHost } from '../channel/index.ts';
 import { SHIPPED_CATALOG } from '../model/mongodb/advisories.ts';
 import { EMPTY_CATALOG } from '../model/mongodb/buildCatalog.ts';
@@ -30,6 +33,7 @@ function scratch(): string {
 async function open(
   dataDir: string,
   storeUrl = `sqlite:${join(dataDir, 'belay.db')}`,
+  clock?: Clock,
 ): Promise<ControlPlane> {
   const agentListen = { host: '127.0.0.1', port: 0 };
   const plane = await openControlPlane({
@@ -38,6 +42,7 @@ async function open(
     masterKey,
     log: silentLog,
     agentListen,
+    ...(clock && { clock }),
   });
   opened.push(plane);
   return plane;
@@ -57,6 +62,23 @@ test('a host joins once with its token and gets a certificate of this installati
     code: 'CaMismatch',
   });
 });
+
+test.each([-9000, -1500, 1500])(
+  'a host joins and connects after a first start with a clock that is off by %i days, and the clock is named',
+  async (days) => {
+    const offset = days * DAY;
+    const at: Clock['at'] = (time, call) => systemClock.at(time - offset, call);
+    const plane = await open(scratch(), undefined, { ...systemClock, now: () => Date.now() + offset, at });
+    const { token } = await plane.tokens.createJoinToken({ host: 'db1', validFor: HOUR });
+    const [url = ''] = plane.agentUrls;
+    const { identity } = await joinHost({ url, token, caFingerprint: plane.caFingerprint, hostName: 'db1' });
+    const { connection } = await startAgent(await makeTestCa(), 'db1', [url], { identity: () => identity });
+    onTestFinished(() => connection.close());
+    await vi.waitFor(() => expect(plane.agents.findings('db1')).toMatchObject([{ code: 'ClockWrong' }]), {
+      timeout: 20_000,
+    });
+  },
+);
 
 test('the same folder keeps installation, CA and secrets; two control planes in one folder are refused', async () => {
   const folder = scratch();

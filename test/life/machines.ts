@@ -43,6 +43,9 @@ export async function bootWithWrongClock(scenario: Scenario, offset: Millis): Pr
     'the end of ClockWrong',
     () => shop.status.problems?.every(({ code }) => code !== 'ClockWrong') ?? false,
   );
+  const skew = shop.status.backup?.clockSkew;
+  if (skew !== undefined)
+    throw new Violation('Recovers', `the archived times from ${skew.from} on are refused`);
 }
 
 export const hasProblem = ({ status }: Subject, code: string): boolean =>

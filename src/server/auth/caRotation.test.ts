@@ -95,6 +95,22 @@ async function installation() {
   };
 }
 
+test.each([-1500, 1500])(
+  "the agents' certificates are renewed when the clock is corrected by %i days",
+  async (days) => {
+    const { start, clock, hosts, told } = await installation();
+    for (const [name, report] of hosts) {
+      const identity = { ...report.facts.identity!, notAfter: clock.now() + (90 - days) * DAY };
+      hosts.set(name, { ...report, facts: { ...report.facts, identity } });
+    }
+    const rotation = start();
+    await rotation.look();
+    await rotation.look();
+    rotation.close();
+    expect(told).toEqual(['db1', 'db2']);
+  },
+);
+
 test('S12 TLS-02 a new authority is introduced, issues when a person says that clients have it, and is alone when nobody needs the old one', async () => {
   const all = await installation();
   const { ca, clock, follow, told } = all;

@@ -11,6 +11,7 @@ import { asBelayError, BelayError, refused } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { waitingPeriod } from '../../base/periods.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
+import type { Agents } from '../../channel/agents.ts';
 import type { AgentServer } from '../../channel/index.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { ObjectMetadata, Store } from '../../engine/store.ts';
@@ -23,6 +24,7 @@ import {
 } from '../../mongodb/plan/changes/tls/caRotation.ts';
 import { CERTIFICATE_RENEWAL } from '../../mongodb/plan/core/limits.ts';
 import type { State } from '../../mongodb/plan/core/types.ts';
+import { CLOCK_WRONG } from '../../protocol/clocks.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 import type { StoredDatabaseCas } from './databaseCas.ts';
 import { CERTIFICATE_LIFE } from './hostKeys.ts';
@@ -38,7 +40,7 @@ export interface CaRotationDeps {
   readonly ca: ReplaceableAuthority;
   readonly databaseCas: StoredDatabaseCas;
   readonly store: Store;
-  readonly agents: Pick<AgentServer, 'host' | 'hosts' | 'renewIdentity'>;
+  readonly agents: Pick<AgentServer, 'host' | 'hosts' | 'renewIdentity'> & Pick<Agents, 'findings'>;
   readonly clock: Clock;
   readonly log: Log;
   /** Called when the control-plane CA's bundle or issuer has changed. */
@@ -116,14 +118,16 @@ export class CaRotation {
     return Math.abs(this.#deps.clock.now() - ca.changedAt) >= CA_PHASE_MINIMUM;
   }
 
-  /** Renews the certificate of each agent whose issuer or trust bundle is out of date, or which was issued while the clock was ahead. */
+  /** Renews the certificate of each agent whose issuer or trust bundle is out of date, or which was issued under a wrong clock. */
   #renewAgents(): void {
     const { ca, agents, clock, log } = this.#deps;
     for (const { facts, connected } of agents.hosts()) {
       const { name, identity } = facts;
       if (!connected || identity === undefined || this.#renewing.has(name)) continue;
-      const isPostdated = identity.notAfter > clock.now() + CERTIFICATE_LIFE + DAY;
-      if (!isPostdated && outdatedHolders(ca.authority, [{ name, ...identity }]).length === 0) continue;
+      const left = identity.notAfter - clock.now();
+      const clocksAgree = !agents.findings?.(name).some(({ code }) => code === CLOCK_WRONG);
+      const isMisdated = clocksAgree && (left <= 0 || left > CERTIFICATE_LIFE + DAY);
+      if (!isMisdated && outdatedHolders(ca.authority, [{ name, ...identity }]).length === 0) continue;
       this.#renewing.add(name);
       agents
         .renewIdentity(name)

@@ -8,7 +8,7 @@ import { advanceSchedule } from '../../drill/summary.ts';
 import { archiveRange } from '../archive/archiveRange.ts';
 import { backupState } from '../state.ts';
 import { backupStatuses, backupSummary } from '../status.ts';
-import { timeText } from './restorePoints.ts';
+import { timeText, withoutFuture } from './restorePoints.ts';
 import { type Candidate, latestProblem, latestTargetOf, selectBackup } from './selection.ts';
 
 const JUMP: Millis = 10 * HOUR;
@@ -110,6 +110,13 @@ test('the times since the oplog of PBM went into the future stay refused after t
   const { restorable, clockSkew } = saveUntil(later, later) ?? {};
   expect(restorable).toEqual([beforeJump, { from: timeText(frozen + SECOND), to: timeText(later) }]);
   expect([clockSkew, latestProblem(f.backups[0]!)]).toEqual([undefined, null]);
+});
+
+test("a control plane whose clock is put back refuses no archived time, unlike one that sees a member's jump ahead", () => {
+  const known = { continuous: true, restoreTo: timeText(DAY), restorableUntil: timeText(2 * DAY) };
+  const range = { restorableUntil: timeText(2 * DAY + HOUR) };
+  expect(withoutFuture(range, known, HOUR)).toEqual(range);
+  expect(withoutFuture(range, known, 2 * DAY).uncertainTimes).toMatchObject([{ from: timeText(2 * DAY) }]);
 });
 
 test('no schedule sleeps until a time that was planned while the clock was ahead', () => {

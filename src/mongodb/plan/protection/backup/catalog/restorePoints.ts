@@ -107,13 +107,16 @@ export function withoutFuture(range: RangeEnd, known: Status, now: Millis): Rang
   const end = endPointOf(range).time;
   const remembered = known.uncertainTimes?.filter(({ seenInFuture }) => seenInFuture) ?? [];
   const isFuture = (time: Millis): boolean => time > now + CLOCK_TOLERANCE;
-  if (end === 0 || (remembered.length === 0 && !isFuture(end))) return range;
+  // The control plane has passed an exact time before, so its own clock has gone back. If the members' did too, the archive shows it.
+  const isOwnClockBehind = known.continuous === true && isFuture(timeOf(known.restorableUntil));
+  const isAhead = isFuture(end) && !isOwnClockBehind;
+  if (end === 0 || (remembered.length === 0 && !isAhead)) return range;
   const fromOplog = range.uncertainTimes?.filter(({ seenInFuture }) => !seenInFuture) ?? [];
   const isExplained = periodAround(uncertainPeriodsOf({ uncertainTimes: fromOplog }), end) !== undefined;
   const lastExact = Math.min(timeOf(known.restorableUntil ?? known.restoreTo), now - (now % SECOND));
   const ahead = joinPeriods([
     ...uncertainPeriodsOf({ uncertainTimes: remembered }),
-    ...(isFuture(end) && !isExplained ? [{ from: lastExact, to: end + SECOND }] : []),
+    ...(isAhead && !isExplained ? [{ from: lastExact, to: end + SECOND }] : []),
   ]);
   const uncertainTimes = [
     ...fromOplog,
