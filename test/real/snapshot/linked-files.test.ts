@@ -137,7 +137,7 @@ test('collections and indexes that come, go and shrink during snapshots fail non
       await of(n).insertMany(
         Array.from({ length: 50 }, () => ({ n, text: String(Math.random()).repeat(500) })),
       );
-      await of(n).createIndex({ n: 1 }, { commitQuorum: 1 });
+      await of(n).createIndexes([{ key: { n: 1 } }], { commitQuorum: 1 });
       // The member must be able to catch up.
       await sleep(300);
       if (n >= 2)
