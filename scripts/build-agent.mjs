@@ -9,9 +9,9 @@ await build({
     unlockGuard: 'src/agent/features/backup/snapshots/unlockGuard.ts',
   },
   platform: 'node',
-  // Optional dependencies of the driver and of ws, which both load inside try blocks.
+  // Optional dependencies of the driver, ws and ssh2, which they load inside try blocks.
   external:
-    /^(kerberos|snappy|socks|gcp-metadata|mongodb-client-encryption|@mongodb-js\/zstd|@aws-sdk\/credential-providers|bufferutil|utf-8-validate)$/,
+    /^(kerberos|snappy|socks|gcp-metadata|mongodb-client-encryption|@mongodb-js\/zstd|@aws-sdk\/credential-providers|bufferutil|utf-8-validate|cpu-features|.*\/sshcrypto\.node)$/,
   output: {
     dir: process.argv[2],
     format: 'esm',

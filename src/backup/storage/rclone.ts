@@ -1,9 +1,11 @@
 /** The files of a storage in Azure Blob Storage, in Google Cloud Storage or on an SFTP server. */
+
 import { randomUUID } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Readable } from 'node:stream';
 import { succeeds } from '../../base/attempt.ts';
 import type { RcloneStorage } from '../../protocol/storage.ts';
+import { renameDurably } from '../../system/durable.ts';
 import { nullIfMissing } from './fileCalls.ts';
 import {
   type ByteRange,
@@ -19,6 +21,7 @@ import { FOLDER } from './rcloneConfig.ts';
 import { RcloneServer } from './rcloneServer.ts';
 import { resuming } from './resuming.ts';
 import type { Patience } from './retries.ts';
+import type { SftpFlusher } from './sftpFlush.ts';
 
 const BUCKET_REQUESTS = 16;
 
@@ -96,7 +99,7 @@ function bucketFiles(server: RcloneServer): StorageFiles {
   };
 }
 
-function sftpFiles(server: RcloneServer): StorageFiles {
+function sftpFiles(server: RcloneServer, flusher: SftpFlusher): StorageFiles {
   const files = bucketFiles(server);
   const entriesOf = async (directory: string): Promise<readonly StoredFile[]> =>
     ((await listing(server, directory, false)) ?? []).filter(({ key }) => key !== 'lost+found/');
@@ -124,7 +127,12 @@ function sftpFiles(server: RcloneServer): StorageFiles {
     write: async (key, data) => {
       const temporary = `${key}.${randomUUID()}.tmp`;
       try {
-        await move(temporary, key, await upload(server, temporary, data));
+        const size = await upload(server, temporary, data);
+        await flusher.flushFile(flusher.pathOf(temporary));
+        await renameDurably(flusher.pathOf(temporary), flusher.pathOf(key), {
+          rename: async () => void (await move(temporary, key, size)),
+          flushDirectories: (paths) => flusher.flushDirectories(paths),
+        });
       } catch (error) {
         await files.remove(temporary).catch(() => {});
         throw error;
@@ -147,10 +155,13 @@ export async function rcloneFiles(
   patience: Patience,
   pace?: Pace,
 ): Promise<StorageFiles> {
-  const parallel =
-    storage.type === 'sftp'
-      ? Math.min(sftpConnections, storage.maxConnections ?? sftpConnections)
-      : BUCKET_REQUESTS;
+  if (storage.type !== 'sftp')
+    return bucketFiles(
+      await RcloneServer.start(storage, signal, { parallel: BUCKET_REQUESTS, patience, pace }),
+    );
+  const { SftpFlusher } = await import('./sftpFlush.ts');
+  // The flusher needs one of the connections.
+  const parallel = Math.min(sftpConnections, (storage.maxConnections ?? Number.POSITIVE_INFINITY) - 1);
   const server = await RcloneServer.start(storage, signal, { parallel, patience, pace });
-  return storage.type === 'sftp' ? sftpFiles(server) : bucketFiles(server);
+  return sftpFiles(server, new SftpFlusher(storage, server.requests, server.signal));
 }

@@ -29,6 +29,12 @@ const variables = (prefix: string, options: Options): Record<string, string> =>
     Object.entries(options).map(([name, value]) => [`${prefix}_${name.toUpperCase()}`, String(value)]),
   );
 
+/** Without this list, the server may present a key of another type. */
+export const hostKeyAlgorithms = (hostKeys: readonly string[]): readonly string[] =>
+  hostKeys.flatMap((key) =>
+    key.replace(/ .*/, '').replace('ssh-rsa', 'rsa-sha2-512 rsa-sha2-256').split(' '),
+  );
+
 async function hostKeyOptions(
   { host, port, hostKeys }: Extract<RcloneStorage, { type: 'sftp' }>,
   directory: string,
@@ -36,11 +42,10 @@ async function hostKeyOptions(
   const text = hostKeys.map((key) => `[${host}]:${port} ${key}\n`).join('');
   const name = `known_hosts-${hash('sha256', text).slice(0, 16)}`;
   await directoryFiles(directory, new AbortController().signal).write(name, text);
-  // Without the list of algorithms, the server may present a key of another type.
-  const algorithms = hostKeys.map((key) =>
-    key.replace(/ .*/, '').replace('ssh-rsa', 'rsa-sha2-512 rsa-sha2-256'),
-  );
-  return { known_hosts_file: join(directory, name), host_key_algorithms: algorithms.join(' ') };
+  return {
+    known_hosts_file: join(directory, name),
+    host_key_algorithms: hostKeyAlgorithms(hostKeys).join(' '),
+  };
 }
 
 function proxyOption(host: string, port: number): Options {

@@ -106,6 +106,11 @@ export class RcloneServer {
     this.requests = new Requests(this.#signal, patience, pace);
   }
 
+  /** Aborts when the server has been closed. */
+  get signal(): AbortSignal {
+    return this.#signal;
+  }
+
   /** A counter that grows while rclone sends or receives. */
   get activity(): number {
     return Math.floor((usageOf(this.#pid)?.ioBytes ?? 0) / ACTIVITY_UNIT);

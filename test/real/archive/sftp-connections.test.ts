@@ -50,18 +50,18 @@ afterAll(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-test('an open storage holds one connection, and a second to copy files', () =>
+test('an open storage holds one connection, a second to flush and a third to copy files', () =>
   withStorage(storageAt('archive', { maxConnections: 2 }), AbortSignal.timeout(MINUTE), async (files) => {
     const keys = Array.from({ length: 14 }, (_, hour) => `oplog/${hour}/segment`);
     await inBatches(keys, (key) => files.write(key, randomBytes(MIB)));
     await Promise.all([listFiles(files, ''), inBatches(keys, files.read), files.write('tip', 'text')]);
-    expect(peak).toBe(1);
+    expect(peak).toBe(2);
     async function* merged(): AsyncGenerator<Buffer> {
       for (const key of keys) yield* (await files.stream(key)) ?? [];
     }
     await files.write('merged', merged());
     await inBatches(keys, files.remove);
-    expect([await files.size('merged'), peak]).toEqual([14 * MIB, 2]);
+    expect([await files.size('merged'), peak]).toEqual([14 * MIB, 3]);
   }));
 
 test('restic and listings keep to maxConnections', async () => {
