@@ -47,6 +47,8 @@ export interface Fault extends Common {
   readonly clock?: 'control-plane' | 'agent' | 'mongod';
   /** Each host must keep its volumes on a disk of its own. */
   readonly memberDisks?: true;
+  /** The agents and the directory storage must be on disks whose power can be cut. */
+  readonly powerDisks?: true;
   /** Causes the fault, and ends it unless it is permanent. */
   readonly cause: (scenario: Scenario) => Promise<void>;
 }

@@ -145,6 +145,7 @@ export class Scenario {
       executable: options.executable,
       clocks: faults.flatMap(({ clock }) => clock ?? []),
       hasMemberDisks: faults.some(({ memberDisks }) => memberDisks),
+      hasPowerDisks: faults.some(({ powerDisks }) => powerDisks),
       needsS3: shapesOf(script).some(isOnS3),
       hasZones: hasZones(script.shape),
       environment: script.environment,

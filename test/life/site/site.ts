@@ -11,6 +11,7 @@ import type { Fields } from '../../support/database.ts';
 import { killChild } from '../../support/hosts.ts';
 import { starvable } from '../../support/limits.ts';
 import { MemberDisk } from '../../support/memberDisk.ts';
+import { PowerDisk } from '../../support/powerDisk.ts';
 import { resticEnvironment } from '../../support/restic.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
 import { commandOf, kill, Stack } from '../../support/stack.ts';
@@ -34,6 +35,7 @@ export interface SiteOptions {
   readonly clocks: readonly NonNullable<Fault['clock']>[];
   readonly needsS3: boolean;
   readonly hasMemberDisks?: boolean;
+  readonly hasPowerDisks?: boolean;
   readonly hasZones: boolean;
   readonly environment: Environment;
   readonly builds: readonly string[];
@@ -47,6 +49,8 @@ export class Site {
   readonly variables: Readonly<Record<string, string>>;
   /** By host. They are mounted in the script's own mount namespace, so that the runner sees the volumes too. */
   readonly memberDisks = new Map<string, MemberDisk>();
+  /** Those of the directory storage and of each agent, if the scenario cuts the power. */
+  readonly powerDisks: PowerDisk[] = [];
   readonly #hasZones: boolean;
   disk!: Disk;
   bucket!: Bucket;
@@ -78,6 +82,9 @@ export class Site {
           await MemberDisk.create(`${stack.agentDir(host)}/volumes`, { within: [] }),
         );
       site.disk = await Disk.create(stack.dir);
+      if (options.hasPowerDisks)
+        for (const directory of [site.disk.path, ...site.hosts.map((host) => stack.agentDir(host))])
+          site.powerDisks.push(new PowerDisk(directory, [site.disk.enter]));
       if (clocks.includes('control-plane')) await site.restartControlPlane();
       if (needsS3)
         site.bucket = await Bucket.start({
@@ -216,6 +223,7 @@ export class Site {
   }
 
   async stop(): Promise<void> {
+    for (const disk of this.powerDisks) disk.close();
     this.disk?.close();
     for (const disk of this.memberDisks.values()) await disk.close();
     await Promise.all([this.stack.stop(), this.bucket?.close()]);
