@@ -3,7 +3,7 @@
  * Create it only in a mount namespace of the test. Needs root and xfsprogs.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdirSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { GIB } from '../../src/base/units.ts';
 
 const run = ([program, ...args]: readonly string[]): string =>
@@ -13,6 +13,7 @@ export class PowerDisk {
   readonly path: string;
   readonly #image: string;
   readonly #namespaces: readonly (readonly string[])[];
+  #device = 0;
 
   /** `namespaces` are the command prefixes that enter the other mount namespaces that need the disk. */
   constructor(path: string, namespaces: readonly (readonly string[])[] = []) {
@@ -28,6 +29,8 @@ export class PowerDisk {
 
   /** Every later call on the disk fails, and whatever was not flushed is lost. */
   cut(): void {
+    // Without the mount, the command would shut down the file system beneath it.
+    if (statSync(this.path).dev !== this.#device) throw new Error(`${this.path} is not this disk`);
     run(['xfs_io', '-x', '-c', 'shutdown', this.path]);
   }
 
@@ -44,6 +47,7 @@ export class PowerDisk {
   /** Each mount gets a new device, because a process that has not ended yet may still hold the last one. */
   #mount(): void {
     const device = run(['losetup', '--find', '--show', this.#image]);
+    this.#device = statSync(device).rdev;
     try {
       for (const enter of this.#namespaces) run([...enter, 'mount', '-n', '-o', 'nouuid', device, this.path]);
     } finally {
