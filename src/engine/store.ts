@@ -74,10 +74,9 @@ export interface ObjectList<Kind extends string = string> {
   /** Watch from here to miss nothing. */
   readonly resourceVersion: string;
 }
-/** Makes a watch read at most `pageSize` changes at once, which may vary, and only when `inTurn` lets it. */
+/** Decides when a watch reads, and how many changes at once. */
 export interface WatchPacing {
-  readonly pageSize: number;
-  inTurn<T>(read: () => Promise<T>): Promise<T>;
+  inTurn<T>(read: (limit: number) => Promise<T>): Promise<T>;
 }
 export interface ObjectEvent {
   readonly type: 'ADDED' | 'MODIFIED' | 'DELETED';

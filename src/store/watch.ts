@@ -34,7 +34,7 @@ export function watchChanges(
   // Read now and not at the first `next()`: what is written between the two must be seen.
   const start = startOf(read, query.since);
   start.catch(() => undefined);
-  return follow(read, feed, query, start, query.pacing ?? { pageSize: limit, inTurn: (now) => now() });
+  return follow(read, feed, query, start, query.pacing ?? { inTurn: (now) => now(limit) });
 }
 
 async function startOf(read: ReadChanges, since: string | undefined): Promise<number> {
@@ -63,8 +63,9 @@ async function* follow(
   let cursor = await start;
   /** Returns whether more changes may be waiting. A function of its own, so that a sleeping watch holds no objects. */
   async function* nextSlice(): AsyncGenerator<ObjectEvent, boolean> {
-    const limit = pacing.pageSize;
-    const slice = await pacing.inTurn(() => read(cursor, query, limit));
+    const [slice, limit] = await pacing.inTurn(
+      async (most) => [await read(cursor, query, most), most] as const,
+    );
     if (slice.kept > cursor) throw gone(String(cursor), slice.kept);
     for (const change of slice.changes) {
       if (query.signal.aborted) return false;

@@ -50,8 +50,9 @@ export class EventStream {
   #sent = Promise.withResolvers<void>();
   #cancelDeadline = (): void => {};
   #failure: unknown;
-  /** The size of the largest recent message. */
-  #messageBytes: Bytes = PAGE;
+  #pageSize = 1;
+  /** The size of the largest message since the last turn. */
+  #largest: Bytes = 0;
 
   constructor(deps: Pick<ApiDeps, 'clock' | 'log'>, reply: FastifyReply) {
     this.#deps = deps;
@@ -61,11 +62,6 @@ export class EventStream {
   /** Aborts when the watch must end. */
   get signal(): AbortSignal {
     return this.#ended.signal;
-  }
-
-  /** The number of objects to read next. */
-  get pageSize(): number {
-    return Math.min(Math.ceil(PAGE / this.#messageBytes), MAX_PAGE_OBJECTS);
   }
 
   /** Sends the headers, runs the watch, and reports a failure as the last event. Throws only if too many are open. */
@@ -107,19 +103,21 @@ export class EventStream {
   send({ type, id, data }: Message): void {
     if (this.signal.aborted) return;
     const text = `event: ${type}\nid: ${id}\ndata: ${JSON.stringify(data)}\n\n`;
-    this.#messageBytes = Math.max(text.length, this.#messageBytes / 2);
+    this.#largest = Math.max(this.#largest, text.length);
     this.#write(text);
   }
 
-  /** Reads from the store once the client has taken everything. Streams take turns, so that other requests get theirs too. */
-  async inTurn<T>(read: () => Promise<T>): Promise<T> {
+  /** Reads up to `limit` objects from the store once the client has taken everything. Streams take turns, so that other requests get theirs too. */
+  async inTurn<T>(read: (limit: number) => Promise<T>): Promise<T> {
     if (this.unsent > 0) await this.#sent.promise;
     const turn = lanes
       .shift()!
       .then(() => nextIteration())
       .then(() => {
         this.signal.throwIfAborted();
-        return read();
+        this.#pageSize = Math.min(2 * this.#pageSize, Math.ceil(PAGE / this.#largest), MAX_PAGE_OBJECTS);
+        this.#largest = 0;
+        return read(this.#pageSize);
       });
     lanes.push(turn.then(ignore, ignore));
     return turn;
@@ -135,7 +133,10 @@ export class EventStream {
       this.#beginWaiting();
     }
     raw.write(text, () => this.#taken(bytes));
-    for (const longest of waiting) if (unsent > MAX_UNSENT && longest !== this) longest.#disconnect();
+    for (const longest of waiting) {
+      if (unsent <= MAX_UNSENT) break;
+      if (longest !== this) longest.#disconnect();
+    }
   }
 
   #count(bytes: Bytes): void {

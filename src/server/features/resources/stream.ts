@@ -118,17 +118,17 @@ class ObjectWatch {
     // The version is taken first, so that a concurrent change is repeated and not lost.
     const { resourceVersion: version } = await this.#stream.inTurn(() => store.list({ kind, limit: 1 }));
     /** Returns where the next page begins. */
-    const sendPage = async (from: string | undefined): Promise<string | undefined> => {
+    const sendPage = async (from: string | undefined, limit: number): Promise<string | undefined> => {
       if (name !== undefined && namespace !== undefined)
         return void (await store
           .get({ kind, namespace, name })
           .then((object) => object && sendListed(object)));
-      const page = await store.list({ ...selection, limit: this.#stream.pageSize, continue: from });
+      const page = await store.list({ ...selection, limit, continue: from });
       page.items.forEach(sendListed);
       return page.continue ?? undefined;
     };
     let next: string | undefined;
-    do next = await this.#stream.inTurn(() => sendPage(next));
+    do next = await this.#stream.inTurn((limit) => sendPage(next, limit));
     while (next !== undefined);
     this.#cursor = version;
     this.#stream.send(bookmark(version, this.#id));
