@@ -18,8 +18,9 @@ const machine = (name: string): fc.Arbitrary<MachineFacts> =>
     agentUptime: times,
     markFile: fc.constant('/var/lib/belay/duplicate.json'),
   });
-const forPairs = (check: (a: MachineFacts, b: MachineFacts) => void): Promise<void> =>
-  fc.assert(fc.property(machine('1'), machine('2'), check), OPTIONS);
+async function forPairs(check: (a: MachineFacts, b: MachineFacts) => void): Promise<void> {
+  await fc.assert(fc.property(machine('1'), machine('2'), check), OPTIONS);
+}
 
 function keptOf(connected: MachineFacts, arriving: MachineFacts): MachineFacts | undefined {
   const choice = chooseMachine(arriving, connected, []);

@@ -8,7 +8,7 @@ import { app, host, orders } from '../../../../test/support/server/rig.ts';
 import { productionWarnings } from '../../../agent/core/host/productionNotes.ts';
 import type { ProductionFinding, ProductionReport } from '../../../api/production.ts';
 import { DAY, formatMoment, GIB, HOUR, MINUTE, SECOND } from '../../../base/units.ts';
-import { type Informer, keyOf } from '../../../engine/informer.ts';
+import { keyOf } from '../../../engine/informer.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
 import { SHIPPED_CATALOG } from '../../../model/mongodb/advisories.ts';
 import { type BuildCatalog, EMPTY_CATALOG } from '../../../model/mongodb/buildCatalog.ts';
@@ -330,12 +330,16 @@ test('state-backup, after which everything passes', async () => {
 test('10,000 databases come from the cache, and the report stays short', async () => {
   const { informer, store } = cli.api.deps;
   const [database] = informer.all('MongoDB');
-  for (let index = 0; index < 10_000; index++)
-    (informer as Informer).upsert({
-      ...database!,
-      metadata: { ...database!.metadata, name: `d${index}`, uid: `d${index}` },
-      spec: { ...database!.spec, deletionProtection: false, backup: undefined },
-    });
+  const databases = Array.from({ length: 10_000 }, (_, index) => ({
+    ...database!,
+    metadata: { ...database!.metadata, name: `d${index}`, uid: `d${index}` },
+    spec: { ...database!.spec, deletionProtection: false, backup: undefined },
+  }));
+  const { all } = informer;
+  vi.spyOn(informer, 'all').mockImplementation((kind) => [
+    ...all(kind),
+    ...(kind === 'MongoDB' ? databases : []),
+  ]);
   const list = vi.spyOn(store, 'list');
   const { out } = await cli.belay(['doctor', '--production']);
   expect(out).toContain('and 9980 more');
