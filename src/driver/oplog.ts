@@ -1,6 +1,7 @@
 /** The bounds and the size of a running server's oplog. collections/oplog/ reads its entries. */
 import type { Collection, Document, FindOneOptions, MongoClient, Timestamp } from 'mongodb';
 import { type Millis, SECOND } from '../base/units.ts';
+import { timeLimit } from './command.ts';
 
 /** The name of the collection in the database `local`. */
 export const OPLOG = 'oplog.rs';
@@ -23,7 +24,7 @@ export const oplogEdge = (
 const RECENT_ENTRIES = 200;
 
 /** The time of an application's newest write among the recent entries, or 0. Expiry by a TTL index, which has no session, is not one. */
-export async function lastWriteTime(client: MongoClient, timeoutMS: Millis): Promise<Millis> {
+export async function lastWriteTime(client: MongoClient, limit: Millis): Promise<Millis> {
   const byApplication = {
     op: { $ne: 'n' },
     ns: { $not: /^(config\.|admin\.(?!\$cmd))/ },
@@ -37,7 +38,12 @@ export async function lastWriteTime(client: MongoClient, timeoutMS: Millis): Pro
         { $match: byApplication },
         { $limit: 1 },
       ],
-      { hint: { $natural: -1 }, readPreference: 'nearest', readConcern: { level: 'local' }, timeoutMS },
+      {
+        hint: { $natural: -1 },
+        readPreference: 'nearest',
+        readConcern: { level: 'local' },
+        ...timeLimit(limit),
+      },
     )
     .next();
   return (entry?.ts.t ?? 0) * SECOND;
