@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import { equalValues } from '../base/equal.ts';
 import type { TaskResults } from '../base/objectTypes.ts';
+import { MINUTE, type Millis } from '../base/units.ts';
 import type {
   EventFilter,
   JournalOutcome,
@@ -211,3 +212,9 @@ export function evictedEvents<Event extends { readonly reason: string }>(
   );
   return [...needed, ...spare].slice(limit);
 }
+
+/**
+ * A lease that ends later was taken while the clock was ahead, and is shortened. The leases of a release without heartbeats
+ * last a minute.
+ */
+export const latestExpiry = (now: Millis, ttl: Millis): Millis => now + MINUTE + 2 * ttl;

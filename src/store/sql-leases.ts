@@ -12,7 +12,7 @@ import {
 import type { Db, Tx } from './dialect.ts';
 import { leaseLost, storeRolledBack } from './errors.ts';
 import { rowByKey } from './lookup.ts';
-import { decideLeases, FREE, fenceBroken } from './rules.ts';
+import { decideLeases, FREE, fenceBroken, latestExpiry } from './rules.ts';
 import type { Tables } from './schema.ts';
 import { chunks, type Write } from './write.ts';
 
@@ -136,8 +136,7 @@ export async function heartbeat(db: Db | Tx, request: Heartbeat, now: Millis): P
     .where('expires_at', '<=', now + 2 * request.ttl)
     .execute();
   const leases = (await db.selectFrom('leases').selectAll().execute()).map(decodeLease);
-  // A holder that ended while the clock was ahead would otherwise keep its leases until that time.
-  const latest = now + 2 * request.ttl;
+  const latest = latestExpiry(now, request.ttl);
   if (leases.some(({ expiresAt }) => expiresAt > latest))
     await db
       .updateTable('leases')

@@ -337,7 +337,9 @@ test('a plan without hosts is refused with a fix', async () => {
 
 const foreign = () => {
   const file = new URL('../../../examples/mongodb-com-replica-set.yaml', import.meta.url);
-  return parseDocuments(readFileSync(file, 'utf8'), 'x').documents[0]?.value as Record<string, unknown>;
+  // The version is exact, so it must be one that the hosts have.
+  const text = readFileSync(file, 'utf8').replace('8.0.23-ent', '8.0.32-14');
+  return parseDocuments(text, 'x').documents[0]?.value as Record<string, unknown>;
 };
 
 test('B1.3 apply and PUT accept a mongodb.com/v1 document, and its warnings persist', async () => {

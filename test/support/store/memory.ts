@@ -189,7 +189,8 @@ class MemoryStore implements Store {
         throw errors.storeRolledBack();
       write.set(heartbeats, heartbeat.holder, { ...heartbeat, expiresAt });
       for (const [name, lease] of leases) {
-        if (lease.expiresAt > now + 2 * heartbeat.ttl) leases.set(name, { ...lease, expiresAt });
+        if (lease.expiresAt > rules.latestExpiry(now, heartbeat.ttl))
+          leases.set(name, { ...lease, expiresAt });
         if (lease.holder !== heartbeat.holder) continue;
         if (heartbeat.renew.includes(name)) leases.set(name, { ...lease, expiresAt });
         if (heartbeat.release.includes(name)) leases.set(name, { ...lease, expiresAt: 0 });

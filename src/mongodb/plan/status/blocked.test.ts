@@ -64,12 +64,12 @@ test('a lost majority has no general advice beside that for each lost member', (
 });
 
 test.each([
-  ['damaged files', DAMAGED],
-  ['a failing start', exit({})],
-])('the diagnosis of %s stays until the member answers', (_, failed) => {
+  ['damaged files', DAMAGED, true],
+  ['a failing start', exit({}), false],
+])('the diagnosis of %s stays until the member answers', (_, failed, hasEvidence) => {
   const observe = history(1);
   const { blocks, remedies = [] } = observe({ 0: failed });
-  expect(remedies.map(({ action }) => action)).toContain('DeleteDatabase');
+  expect(remedies.some(({ action }) => action === 'DeleteDatabase')).toBe(hasEvidence);
   const afterAgentRestart = { process: { ...failed.process, since: 9, failures: 1 } };
   for (const next of [
     starting(5),

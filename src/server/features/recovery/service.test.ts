@@ -39,7 +39,7 @@ const findOwnData = (rig: RecordRig, namespace: string) =>
     {
       desired: desired({ namespace, name: 'shop' }),
       state: initialState(desired()),
-      reading: { hosts: [] },
+      reading: { hosts: [], capabilities: {} },
     } as never,
     'main',
   );

@@ -33,7 +33,7 @@ async function withBackup(status: object, deleting = false) {
   const search = {
     desired: desired({ namespace: 'a', name: 'shop', kubernetes: { groups: [] } as never }),
     state: initialState(desired()),
-    reading: { hosts: [] },
+    reading: { hosts: [], capabilities: {} },
     object: { spec: {} },
   };
   const recover = async () => {

@@ -32,14 +32,13 @@ test('PUT honours the resourceVersion, unless the document was exported from Kub
 });
 
 test.each(['8.0.12', '8.0.12-ent'])(
-  'convert and apply of version %s keep the running build',
+  'convert and apply of version %s ask for that release',
   async (version) => {
     const converted = await cli.belay(['convert', '-f', '-'], {
       stdin: JSON.stringify(foreign({}, version)),
     });
-    expect(converted.err).toContain('series 8.0');
     expect((await cli.belay(['apply', '-f', '-'], { stdin: converted.out })).code).toBe(0);
-    expect((await stored()).spec.version).toBe('8.0.32-14');
+    expect((await stored()).spec.version).toBe('8.0.12');
   },
 );
 

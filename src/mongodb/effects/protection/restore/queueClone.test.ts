@@ -8,9 +8,10 @@ test('S10 a clone is queued once, and again after its pods have started empty', 
   onTestFinished(() => api.close());
   const metadata = { namespace: 'shop', name: 'copy', creationTimestamp: '2026-01-01T00:00:00.000Z' };
   const object = { metadata, spec: { dataSource: { backup: 'b' } } };
+  const { informer } = api.control.engine;
   for (const suffix of ['', '', '-mjk3a0zz']) {
     const state = { backupPrefix: `shop/copy-0b1c7e52${suffix}` };
-    await RESTORE_EFFECTS.queueClone({ ...api.deps, object, state } as unknown as Work, {
+    await RESTORE_EFFECTS.queueClone({ ...api.deps, informer, object, state } as unknown as Work, {
       kind: 'queueClone',
     });
   }
