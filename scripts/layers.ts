@@ -106,6 +106,7 @@ export const MODULES: readonly Module[] = [
       'channel/dedicatedHosts.ts',
       'platforms/platform.ts',
       'security/types.ts',
+      'security/revocations.ts',
     ],
   },
   {
@@ -261,7 +262,6 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['http/', 'routing, authorization, auditing, errors and OpenAPI'],
     ['objects/', 'admission, storage and presentation of kinds'],
     ['features/health/', 'liveness, readiness and the routes of metrics'],
-    ['features/access/', 'tokens and browser sessions'],
     ['features/audit/', 'reading the audit log'],
     ['features/secrets/', 'Secrets'],
     ['features/connections/', 'connection strings and passwords'],
@@ -281,6 +281,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/preview/', '`belay plan`'],
     ['features/recovery/', 'the records of databases on their storages, and recovering a lost database'],
     ['features/projects/', "Ops Manager's projects, keys and stored configs"],
+    ['features/access/', 'tokens and browser sessions'],
     ['features/pods/', 'registration and disruption of pods'],
     ['features/operations/', 'creating and cancelling Operations'],
     ['features/resources/', 'the routes that all kinds share'],

@@ -54,6 +54,10 @@ const token = named('Token', {
   grants,
   createdAt: timestamp,
   expiresAt,
+  disabled: z
+    .literal(true)
+    .exactOptional()
+    .describe('By a restore of the state, until an admin confirms it.'),
 });
 
 const session = named('Session', {
@@ -89,6 +93,13 @@ export const TOKENS = routes('access', {
     loses: [],
     role: 'admin',
     responses: { 204: ['Gone'] },
+  },
+  confirmToken: {
+    route: 'POST tokens/{id}/confirm',
+    summary: 'Enable an API token or an API key that a restore of the state has disabled',
+    loses: [],
+    role: 'admin',
+    responses: { 204: ['Enabled'] },
   },
   createJoinToken: {
     route: 'POST join-tokens',

@@ -28,6 +28,10 @@ const key = {
   namespaces: list(text).nullable().describe('Null for all namespaces.'),
   readOnly: flag,
   bootstrap: z.literal(true).exactOptional(),
+  disabled: z
+    .literal(true)
+    .exactOptional()
+    .describe('By a restore of the state, until an admin confirms it.'),
 };
 export type ApiKey = ObjectOf<typeof key>;
 

@@ -232,6 +232,7 @@ export interface TokenRow {
   readonly hash: string;
   readonly createdAt: Millis;
   readonly expiresAt: Millis | null;
+  /** When a single-use token was used, or an API token was disabled. */
   readonly usedAt: Millis | null;
 }
 
@@ -301,6 +302,8 @@ export interface Store {
   listTokens(kind: TokenRow['kind']): Promise<readonly TokenRow[]>;
   /** True for exactly one caller, ever. */
   useToken(id: string, now: Millis): Promise<boolean>;
+  /** Reverses `useToken`. */
+  enableToken(id: string): Promise<void>;
   deleteToken(id: string): Promise<void>;
   getSetting(name: string): Promise<string | null>;
   /** The first write wins; returns the stored value. */

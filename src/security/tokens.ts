@@ -14,11 +14,13 @@ import {
   requireRole,
   strongestRole,
 } from './grants.ts';
+import { type RevocationRows, recordRevocation } from './revocations.ts';
 
 export type { Role };
 
 /** The part of the store that this room needs. */
-export type TokenRows = Pick<Store, 'putToken' | 'getToken' | 'listTokens' | 'useToken' | 'deleteToken'>;
+export type TokenRows = RevocationRows &
+  Pick<Store, 'putToken' | 'getToken' | 'listTokens' | 'useToken' | 'deleteToken'>;
 
 /** Shown once, when the token is made. */
 interface NewToken {
@@ -65,7 +67,7 @@ export interface Tokens {
   createBrowserToken(request: BrowserTokenRequest): Promise<NewToken>;
   /** For a host of this name, or `*` for any. */
   createJoinToken(request: { readonly host: string; readonly validFor: Millis }): Promise<NewToken>;
-  /** Throws `TokenUnknown`, `TokenExpired` or, since this call uses a link up, `TokenUsed`. */
+  /** Throws `TokenUnknown`, `TokenExpired`, `TokenDisabled` or, since this call uses a link up, `TokenUsed`. */
   identify(token: string, kind: 'api' | 'session' | 'link'): Promise<Credential>;
   /** For callers that do not check namespaces: also throws `Forbidden` for a scoped token. */
   verifyApiToken(token: string): Promise<Omit<Required<Identity>, 'grants'>>;
@@ -92,6 +94,9 @@ export function openTokens(store: TokenRows, clock: Clock): Tokens {
     useJoinToken: (token, host) => join(store, clock, token, host),
     list: (kind) => store.listTokens(kind),
     revoke: async (id) => {
+      // No other kind of token survives a restore of the state.
+      if ((await store.getToken(id))?.kind === 'api')
+        await recordRevocation(store, { kind: 'token', name: id }, clock.now());
       await store.deleteToken(id);
       for (const session of await store.listTokens('session'))
         if (session.parent === id) await store.deleteToken(session.id);
@@ -142,6 +147,7 @@ async function identify(
   const role = strongestRole(Object.values(grants));
   if (origin === null || role === undefined) throw unknown(kind);
   if (isExpired(row, clock) || isExpired(origin, clock)) throw expired(kind);
+  if (isDisabled(origin)) throw disabled(origin.id);
   if (kind === 'link' && !(await store.useToken(id, clock.now()))) throw used(kind);
   return { identity: { id, name, role, grants }, parent, expiresAt };
 }
@@ -184,6 +190,16 @@ function equalHashes(a: string, b: string): boolean {
 
 const isExpired = (row: TokenRow, clock: Clock): boolean =>
   row.expiresAt !== null && row.expiresAt <= clock.now();
+
+/** Whether a restore of the state has disabled this API token until an admin confirms it. */
+export const isDisabled = ({ kind, usedAt }: TokenRow): boolean => kind === 'api' && usedAt !== null;
+
+const disabled = (id: string): BelayError =>
+  permanent(
+    'TokenDisabled',
+    "this token is disabled, because the control plane's state was restored and it may have been revoked since",
+    `An admin can enable it with the token in DATA/admin.token: belay token confirm ${id}`,
+  );
 
 const MAKE_NEW: Readonly<Record<TokenRow['kind'], string>> = {
   api: 'Ask an admin for a new token with the same role and namespaces; see belay token create --help',

@@ -126,6 +126,11 @@ export async function markTokenUsed(write: Write, id: string, now: number): Prom
   return write.count(numUpdatedRows) === 1;
 }
 
+export async function markTokenUnused(write: Write, id: string): Promise<void> {
+  const update = write.tx.updateTable('tokens').set({ used_at: null }).where('id', '=', id);
+  write.count((await update.executeTakeFirst()).numUpdatedRows);
+}
+
 export async function deleteTokenRow(write: Write, id: string): Promise<void> {
   write.count((await write.tx.deleteFrom('tokens').where('id', '=', id).executeTakeFirst()).numDeletedRows);
 }

@@ -119,6 +119,7 @@ export async function openSqlStore(
     getToken: (id) => run.read((db) => security.readToken(db, id)),
     listTokens: (kind) => run.read((db) => security.readTokens(db, kind)),
     useToken: (id, now) => run.write((write) => security.markTokenUsed(write, id, now)),
+    enableToken: (id) => run.change((write) => security.markTokenUnused(write, id)),
     deleteToken: (id) => run.change((write) => security.deleteTokenRow(write, id)),
     getSetting: (name) => run.read((db) => security.readSetting(db, name)),
     initSetting: async (name, value) =>

@@ -32,6 +32,7 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'OriginalRunning',
   'MaintenanceDisabled',
   'TokenExpired',
+  'TokenDisabled',
   'TokenUsed',
   'TokenUnknown',
   'TokenForOtherHost',

@@ -3,6 +3,7 @@
 import type { ReservedPort } from '../../base/address.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { REVOCATION_KIND } from '../../base/revocations.ts';
 import type { Millis } from '../../base/units.ts';
 import type { AgentChange, Agents } from '../../channel/agents.ts';
 import type { Engine } from '../../engine/engine.ts';
@@ -89,6 +90,7 @@ export const PROVIDER_KINDS = [
   'Backup',
   'Restore',
   'Rehearsal',
+  REVOCATION_KIND,
 ] as const;
 
 /** Call before the engine opens. */

@@ -9,6 +9,7 @@ import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import type { NewObject, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import { BACKDATE } from '../../security/ca.ts';
+import { recordRevocation } from '../../security/revocations.ts';
 import type { CertificateAuthority } from '../../security/types.ts';
 
 /** Agents renew their certificate in the last third of this time. */
@@ -104,8 +105,11 @@ export async function enrollHost(
 ): Promise<string> {
   const certificatePem = await sign(ca, name, csrPem);
   const spec = { unschedulable: isDedicatedHost(name), failureDomains: {} };
-  await store.create({ ...hostKey(name), ...metadata, spec }).catch(ignoring('AlreadyExists'));
+  const created = await store
+    .create({ ...hostKey(name), ...metadata, spec })
+    .catch(ignoring('AlreadyExists'));
   const key = keyOf(new X509Certificate(certificatePem));
+  if (created === undefined) await recordHostRevocation(store, name, Date.parse(key.issuedAt));
   if (!(await updateKeys(store, name, () => [key]))) throw revoked(name);
   return certificatePem;
 }
@@ -136,6 +140,11 @@ export async function renewHost(
   });
   if (!recorded) throw revoked(name);
   return certificatePem;
+}
+
+/** Records that a host's keys no longer count. The platform deletes the key of a pod or service together with it. */
+export async function recordHostRevocation(store: Store, name: string, at: Millis): Promise<void> {
+  if (!isDedicatedHost(name)) await recordRevocation(store, { kind: 'host', name }, at);
 }
 
 /** Removes the state row of a deleted Host. */

@@ -13,6 +13,7 @@ const STATUS: Readonly<Record<string, number>> = {
   Malformed: 400,
   Unauthorized: 401,
   TokenExpired: 401,
+  TokenDisabled: 401,
   TokenUsed: 401,
   TokenUnknown: 401,
   Forbidden: 403,

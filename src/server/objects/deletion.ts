@@ -6,6 +6,7 @@ import type { Loss } from '../../base/lossKinds.ts';
 import { isKind, type ObjectChange, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import { refuseProtected } from '../../model/kinds/deletion.ts';
 import { KEPT_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import { recordHostRevocation } from '../auth/hostKeys.ts';
 import type { ApiDeps } from '../deps.ts';
 import { refuseStrandingDeletion } from './adoption.ts';
 import { backupDeletion } from './backupDeletions.ts';
@@ -49,6 +50,7 @@ export async function deleteObject(
     if (options.dryRun) return { object, losses };
     refuseLosses(losses);
     if (await droppedTask(deps, object, options.by)) return { object: null, losses };
+    if (key.kind === 'Host') await recordHostRevocation(deps.store, key.name, deps.clock.now());
     return { object: await replaced(deps, object, change), losses };
   });
 }

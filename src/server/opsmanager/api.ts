@@ -121,6 +121,11 @@ async function authenticate(
   const found = await readKey(deps, username);
   if (found === null || !verifyDigest(fields, found.digest, request.method))
     throw refusal('INVALID_API_KEY', 'the API key is wrong or revoked; check its public and private key');
+  if (found.key.disabled)
+    throw refusal(
+      'INVALID_API_KEY',
+      `a restore of the control plane's state has disabled the API key; if it is still valid, run: belay token confirm ${username}`,
+    );
   if (!isFreshNonce(nonceKey, nonce, now)) throw refusal(CHALLENGE, 'the nonce has expired', true);
   return found.key;
 }

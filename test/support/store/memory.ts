@@ -310,6 +310,13 @@ class MemoryStore implements Store {
     });
   }
 
+  async enableToken(id: string): Promise<void> {
+    return this.#change((write) => {
+      const row = write.disk.tokens.get(id);
+      if (row !== undefined) write.set(write.disk.tokens, id, Object.freeze({ ...row, usedAt: null }));
+    });
+  }
+
   async deleteToken(id: string): Promise<void> {
     return this.#change((write) => write.remove(write.disk.tokens, id));
   }

@@ -75,11 +75,11 @@ export async function listTokens(context: Context, sessions: boolean): Promise<v
   const { items } = await context.client.call('GET tokens', { query: { sessions: sessions || undefined } });
   if (structured(context)) return printData(context, items);
   if (context.output === 'name') return items.forEach(({ id }) => void context.terminal.out(id));
-  const rows = items.map(({ id, name, grants, expiresAt, createdAt }) => [
+  const rows = items.map(({ id, name, grants, expiresAt, createdAt, disabled }) => [
     id,
     name,
     formatGrants(grants),
-    expiresAt ?? 'never',
+    disabled ? 'disabled' : (expiresAt ?? 'never'),
     age(createdAt, context.now()),
   ]);
   context.terminal.out(table(['ID', 'NAME', 'ROLE', 'EXPIRES', 'AGE'], rows));

@@ -33,6 +33,10 @@ export function tokenCommands(program: CliCommand): void {
     .option('--sessions', 'list browser sessions instead')
     .run(async (c, o) => (await import('./commands.ts')).listTokens(c, flag(o, 'sessions')));
   token
+    .subcommand('confirm [ids...]', 'enable API tokens and API keys that a restore of the state has disabled')
+    .option('--all', 'enable all of them; first revoke those that must not return')
+    .run(async (c, o, ...ids) => (await import('./confirm.ts')).confirmTokens(c, ids, flag(o, 'all')));
+  token
     .subcommand('revoke <id>', 'revoke an API token or a browser session')
     .run(async (c, _, id) => (await import('./commands.ts')).revokeToken(c, id));
 }

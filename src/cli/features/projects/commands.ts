@@ -22,7 +22,7 @@ export async function listApiKeys(context: Context): Promise<void> {
     key.description,
     key.orgId ?? 'all',
     key.namespaces?.join(',') ?? 'all',
-    key.readOnly ? 'read-only' : 'read-write',
+    key.disabled ? 'disabled' : key.readOnly ? 'read-only' : 'read-write',
     age(key.createdAt, context.now()),
   ]);
   const headings = ['PUBLIC KEY', 'DESCRIPTION', 'ORGANISATION', 'NAMESPACES', 'ACCESS', 'AGE'];

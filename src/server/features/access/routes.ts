@@ -2,9 +2,11 @@ import { TOKENS } from '../../../api/access.ts';
 import { check, notFound } from '../../../base/error.ts';
 import { HOUR, SECOND } from '../../../base/units.ts';
 import { parseGrants, strongestRole } from '../../../security/grants.ts';
+import { isDisabled } from '../../../security/tokens.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';
 import { type Endpoint, implement } from '../../http/route.ts';
+import { readKey, setKeyDisabled } from '../projects/keys.ts';
 
 export const tokenRoutes = (deps: ApiDeps): readonly Endpoint[] =>
   implement(TOKENS, {
@@ -22,6 +24,7 @@ export const tokenRoutes = (deps: ApiDeps): readonly Endpoint[] =>
         grants: parseGrants(token.role),
         createdAt: new Date(token.createdAt).toISOString(),
         expiresAt: iso(token.expiresAt),
+        ...(isDisabled(token) && { disabled: true as const }),
       })),
     }),
     revokeToken: async (call) => {
@@ -30,6 +33,22 @@ export const tokenRoutes = (deps: ApiDeps): readonly Endpoint[] =>
       if (row === null) throw notFound(`token ${id} does not exist`, 'see: belay token list');
       noteAudit(call.request, { target: `Token/${id}`, detail: `name=${row.name}` });
       await deps.tokens.revoke(id);
+    },
+    confirmToken: async ({ param, request }) => {
+      const id = param('id');
+      const row = /^[0-9a-f]+$/.test(id) ? await deps.store.getToken(id) : null;
+      if (row?.kind === 'api') {
+        noteAudit(request, { target: `Token/${id}`, detail: `name=${row.name}` });
+        return deps.store.enableToken(id);
+      }
+      const found = await readKey(deps, id);
+      if (found === null)
+        throw notFound(
+          `no API token or API key has the id ${id}`,
+          'see: belay token list, and belay api-key list',
+        );
+      noteAudit(request, { target: `ApiKey/${id}` });
+      await setKeyDisabled(deps.store, found.key, false);
     },
     createJoinToken: ({ body: { host = '*', ttlSeconds } }) =>
       deps.createJoinToken(host, ttlSeconds === undefined ? HOUR : ttlSeconds * SECOND),

@@ -10,11 +10,14 @@ import {
   connectionSecretName,
   passwordSecret,
   UserSecrets,
+  userCredential,
 } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import { encodeUserInfo } from '../../../mongodb/effects/core/connection.ts';
 import { newPassword } from '../../../mongodb/effects/core/credentials.ts';
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
+import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import type { Identity } from '../../../security/grants.ts';
+import { barredPassword, recordRevocation } from '../../../security/revocations.ts';
 import { normalize } from '../../../security/scram.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { checkManager } from '../../objects/managed.ts';
@@ -34,8 +37,22 @@ export async function resetPassword(
   normalize(password.reveal());
   const path = await replaceableSecret(deps, user);
   if (by !== null) await noteValues(deps, user.metadata.namespace, new Map([[path, password]]), by);
+  await revokePassword(deps, user, path, password);
   await deps.secrets.put(path, password);
   return isApplied(deps, user, password);
+}
+
+/** The user's own file may still have the current password, so that one is barred. */
+async function revokePassword(
+  { store, secrets, clock }: ApiDeps,
+  user: StoredObject<'MongoDBUser'>,
+  path: string,
+  next: Secret<string>,
+): Promise<void> {
+  const current = await secrets.get(path);
+  if (current === null || current.reveal() === next.reveal()) return;
+  const credential = userCredential('password', databaseKeyOf(user), user.spec);
+  await recordRevocation(store, credential, clock.now(), await barredPassword(path, current));
 }
 
 /** Refuses a secret whose change would affect anything but this user. */

@@ -6,6 +6,7 @@ import { ignoring } from '../../../base/error.ts';
 import { type Secret, secret } from '../../../base/secret.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { Store } from '../../../engine/store.ts';
+import { recordRevocation } from '../../../security/revocations.ts';
 import { derivedId, isId, recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { keyDigest } from './digest.ts';
@@ -91,7 +92,21 @@ export async function createKey(
   return { publicKey, privateKey, ...settings };
 }
 
-export async function revokeKey({ store, secrets }: KeyDeps, publicKey: string): Promise<void> {
+/** A disabled key is refused until an admin confirms it. */
+export async function setKeyDisabled(
+  store: Store,
+  { disabled: _, ...key }: ApiKey,
+  disabled: boolean,
+): Promise<void> {
+  await store.update(recordKey(KEY, key.publicKey), { spec: { ...key, ...(disabled && { disabled }) } });
+}
+
+export async function revokeKey(deps: KeyDeps & Pick<ApiDeps, 'clock'>, publicKey: string): Promise<void> {
+  await recordRevocation(deps.store, { kind: 'apiKey', name: publicKey }, deps.clock.now());
+  await removeKey(deps, publicKey);
+}
+
+export async function removeKey({ store, secrets }: KeyDeps, publicKey: string): Promise<void> {
   await store.update(recordKey(KEY, publicKey), { delete: true }).catch(ignoring('NotFound'));
   await secrets.delete(digestSecret(publicKey));
 }

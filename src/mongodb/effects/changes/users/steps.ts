@@ -3,6 +3,7 @@ import { keyOf } from '../../../../engine/informer.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
 import type { ManagedUser } from '../../../../protocol/goalConfig.ts';
+import { recordRevocation } from '../../../../security/revocations.ts';
 import { dataAccessSecrets, isDataAccessUser } from '../../../plan/changes/users/dataAccess.ts';
 import { unprovenOf } from '../../../plan/changes/users/steps.ts';
 import type { DesiredUser, UserStep } from '../../../plan/changes/users/types.ts';
@@ -15,7 +16,7 @@ import { stagedPasswords, USER_FINALIZER } from '../../core/names.ts';
 import { USER_ADMIN } from '../../core/systemUsers.ts';
 import { done, type EffectTable, failed, type Work } from '../../core/work.ts';
 import { changeUsers, invalidateRouterCaches, reconcileSystemUsers, rotateUsers } from './systemUsers.ts';
-import type { UserObject } from './userObjects.ts';
+import { type UserObject, userCredential } from './userObjects.ts';
 
 export const USER_EFFECTS: EffectTable<UserStep> = {
   reconcileSystemUsers: (work, step) => reconcileSystemUsers(work, step.via),
@@ -48,10 +49,12 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
   const user = { user: username, db, roles, options, ...credential, ...(unproven && { keepOther: true }) };
   const outcome = await writeUser(work, step.via, user);
   if (outcome.kind !== 'done') return { outcome };
+  const former = state.users.find((u) => u.uid === step.user.uid);
+  if (former?.password !== undefined && former.password.fingerprint !== step.user.passwordFingerprint)
+    await recordRevocation(work.store, userCredential('password', desired, former), work.clock.now());
   await userSecrets.publishConnection(document.object, desired, state);
   const stale = await invalidateRouterCaches(work, step.via);
   if (stale !== null) return stale;
-  const former = state.users.find((u) => u.uid === step.user.uid);
   const rows = former ? await userSecrets.formerRows(document.object, former.connectionSecret ?? null) : [];
   return { outcome, also: { secretPrefixesToDelete: rows } };
 }
@@ -137,6 +140,8 @@ async function dropUser(work: Work, step: Extract<Step, { kind: 'dropUser' }>): 
   const unproven = unprovenOf(work.state, step);
   const proof = unproven?.passwordRef ? await work.userSecrets.password(unproven.passwordRef) : null;
   if (unproven !== undefined && proof === null) return done();
+  if (!unproven?.other && !isDataAccessUser(step))
+    await recordRevocation(work.store, userCredential('user', work.desired, step), work.clock.now());
   const drop = [{ user: step.username, db: step.db, ...(proof && { ifPassword: proof }) }];
   const outcome = outcomeOf(await changeUsers(work, step.via, { drop }));
   if (outcome.kind !== 'done') return { outcome };

@@ -6,6 +6,7 @@
 import { createHmac } from 'node:crypto';
 import { pointOf } from '../../../../base/oplogPosition.ts';
 import { definedFields } from '../../../../base/records.ts';
+import type { Revocable } from '../../../../base/revocations.ts';
 import { type Secret, secret } from '../../../../base/secret.ts';
 import { DAY, type Millis } from '../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
@@ -34,6 +35,13 @@ const RECOVERY_PERIOD: Millis = DAY;
 
 const qualifiedName = ({ db, username }: UserSpec): string => `${db}.${username}`;
 const createdAt = ({ metadata }: StoredObject): Millis => Date.parse(metadata.creationTimestamp);
+
+/** Names a database user, or its password, in the records of revocations. */
+export const userCredential = (
+  kind: 'user' | 'password',
+  database: Named,
+  { db, username }: Pick<UserSpec, 'db' | 'username'>,
+): Revocable => ({ kind, database: pathOf(database), name: `${db}.${username}` });
 
 /** A MongoDBUser with derived data. */
 export interface UserObject {
