@@ -2,7 +2,7 @@
 
 import type { z } from 'zod';
 import { historySchema } from '../model/kinds/continuation.ts';
-import { WRITE_FIELDS } from '../protocol/oplogSearch.ts';
+import { CHANGE_FIELDS, COUNT_FIELDS, WRITE_FIELDS } from '../protocol/oplogSearch.ts';
 import { flagParameter, integerParameter, routes, textParameter } from './route.ts';
 import { flag, integer, list, named, object, text, timestamp } from './schema.ts';
 
@@ -62,7 +62,26 @@ const report = named('DestructiveWrites', {
 });
 export type DestructiveWrites = z.output<typeof report>;
 
+const writes = named('Writes', {
+  since: timestamp,
+  until: timestamp,
+  done: flag.describe('If false, the lists are incomplete. Repeat the request with this since and until.'),
+  percent: integer.describe('How much of the period has been read.'),
+  collections: list(object({ ...COUNT_FIELDS, firstTime: timestamp, lastTime: timestamp })).describe(
+    'By name. The numbers count documents, or the buckets of a time series collection.',
+  ),
+  changes: list(object({ ...CHANGE_FIELDS, time: timestamp })).describe('Oldest first.'),
+  warnings: list(text),
+});
+export type Writes = z.output<typeof writes>;
+
 const MAX_TIME = 2 ** 32 * 1000;
+
+const SCOPE = {
+  since: integerParameter('In milliseconds since the epoch. Defaults to an hour before until.', 0, MAX_TIME),
+  until: integerParameter('Defaults to the end of the saved oplog.', 0, MAX_TIME),
+  collection: textParameter('Only this DATABASE or DATABASE.COLLECTION.'),
+};
 
 export const OPLOG_SEARCH = routes('MongoDB', {
   // A viewer may not search, because that decrypts backups and keeps a member's host busy.
@@ -71,13 +90,7 @@ export const OPLOG_SEARCH = routes('MongoDB', {
     summary: 'Find drops and bursts of deletes or updates in the saved oplog, also of a deleted database',
     role: 'operator',
     query: {
-      since: integerParameter(
-        'In milliseconds since the epoch. Defaults to an hour before until.',
-        0,
-        MAX_TIME,
-      ),
-      until: integerParameter('Defaults to the end of the saved oplog.', 0, MAX_TIME),
-      collection: textParameter('Only this DATABASE or DATABASE.COLLECTION.'),
+      ...SCOPE,
       all: flagParameter('Include recurring writes.'),
       limit: integerParameter(
         'Number of items, and of runs and single writes. The largest of each kind are chosen.',
@@ -87,5 +100,13 @@ export const OPLOG_SEARCH = routes('MongoDB', {
       ),
     },
     responses: { 200: ['The writes that began in the period, oldest first', report] },
+  },
+  listWrites: {
+    route: 'GET namespaces/{ns}/mongodb/{name}/writes',
+    summary:
+      'Count the writes in the saved oplog, and list the changes to users, roles, indexes and collections',
+    role: 'operator',
+    query: SCOPE,
+    responses: { 200: ['The writes of the period. Changes to users and roles ignore collection', writes] },
   },
 });

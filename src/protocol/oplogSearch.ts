@@ -1,4 +1,4 @@
-/** The search of a saved oplog for writes that destroyed data. Its results have names and counts, and no values. */
+/** The search of a saved oplog for writes that destroyed data, or for all writes. Its results have names and counts, and no values. */
 import { z } from 'zod';
 import { flag, list, number, type ObjectOf, object, text } from './schema.ts';
 
@@ -35,6 +35,8 @@ export const SEARCH_FIELDS = {
   /** Includes recurring writes. */
   all: flag,
   limit: number,
+  /** Counts all writes, instead of looking for mistakes. */
+  tally: flag.exactOptional(),
 };
 export type SearchQuery = ObjectOf<typeof SEARCH_FIELDS>;
 
@@ -45,6 +47,27 @@ const foundWrite = object({
   /** The first position of the script that made it, if the agent knows all of that script's collections. */
   sweep: text.exactOptional(),
 });
+
+export const COUNT_FIELDS = {
+  namespace: text,
+  inserts: number,
+  updates: number,
+  deletes: number,
+  first: text.describe('The oplog position of the first write.'),
+  last: text,
+};
+export type WriteCount = ObjectOf<typeof COUNT_FIELDS>;
+
+export const CHANGE_FIELDS = {
+  position: text,
+  kind: z.enum(['user', 'role', 'index', 'collection', 'database']),
+  action: z.enum(['created', 'changed', 'renamed', 'dropped', 'unknown']),
+  name: text.describe('DATABASE.NAME of a user, role or collection. An index has that of its collection.'),
+  details: list(text).describe(
+    'The names of indexes, roles or changed fields, a new name, or a command that Belay does not know.',
+  ),
+};
+export type Change = ObjectOf<typeof CHANGE_FIELDS>;
 
 export const searchResult = object({
   /** The search has ended. Until then, it continues for as long as the command is repeated. */
@@ -57,6 +80,11 @@ export const searchResult = object({
   /** The matching writes that `all` and `limit` leave out. */
   omitted: number,
   warnings: list(text),
+  /** The answer to `tally`. An agent of 0.8.0 has none. */
+  tally: object({
+    collections: list(object(COUNT_FIELDS), MAX_FOUND_WRITES),
+    changes: list(object(CHANGE_FIELDS), MAX_FOUND_WRITES),
+  }).exactOptional(),
 });
 export type SearchResult = z.output<typeof searchResult>;
 

@@ -1,14 +1,16 @@
 /** Reads the saved oplogs of a database's replica sets as one sequence of events. */
+
 import { setImmediate as yieldToOthers } from 'node:timers/promises';
-import { type Bytes, KIB, MIB, type Millis, SECOND } from '../../base/units.ts';
+import type { Secret } from '../../base/secret.ts';
+import { type Bytes, formatMoment, KIB, MIB, type Millis, SECOND } from '../../base/units.ts';
 import { Outline } from '../../collections/oplog/outline.ts';
 import { timeOf, timestampAt } from '../../collections/oplog/timestamp.ts';
+import type { SearchQuery } from '../../protocol/oplogSearch.ts';
 import type { Progress } from '../../system/progress.ts';
 import { savedFiles } from '../methods.ts';
 import type { SavedBatch, SavedFile, SavedOplog } from '../oplog/cursor.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
-import { Digest, type OplogEvent } from './digest.ts';
 
 /** Other work of the process gets a turn after this much. */
 const BYTES_PER_TURN: Bytes = 512 * KIB;
@@ -16,15 +18,41 @@ const BYTES_PER_TURN: Bytes = 512 * KIB;
 const BYTES_PER_PART: Bytes = 32 * MIB;
 
 /** A part of a replica set's oplog that is missing or damaged. */
-export interface Gap {
+interface Gap {
   readonly replicaSet: string;
   readonly from: Millis;
   readonly to: Millis;
 }
 
+/** The first part of each replica set's oplog that could not be read. */
+export class Gaps {
+  readonly #first = new Map<string, Gap>();
+
+  readonly note = (gap: Gap): void => {
+    const known = this.#first.get(gap.replicaSet);
+    if (known === undefined || gap.from < known.from) this.#first.set(gap.replicaSet, gap);
+  };
+
+  get warnings(): readonly string[] {
+    return [...this.#first.values()]
+      .sort((a, b) => a.from - b.from)
+      .map(
+        ({ replicaSet, from, to }) =>
+          `the saved oplog of ${replicaSet} is missing or damaged from ${formatMoment(from)} to ${formatMoment(to)}; later positions need a later snapshot`,
+      );
+  }
+}
+
+/** Reduces entries, which it gets in the order of their timestamps, to events. */
+export interface Reducer<Event> {
+  add(entry: Outline): void;
+  /** Returns the events since the last call. */
+  take(): readonly Event[];
+}
+
 /** Usually the events of one second. */
-export interface Part {
-  readonly events: readonly OplogEvent[];
+export interface Part<Event> {
+  readonly events: readonly Event[];
   /** By replica set, the last entry so far; undefined before the first. */
   readonly lastEntries: readonly (bigint | undefined)[];
 }
@@ -81,6 +109,22 @@ export class ListedOplog {
     }
     this.#noteGap(timeOf(last), this.#until);
   }
+}
+
+/** Lists each replica set's oplog after its own timestamp in `after`. */
+export async function listOplogs(
+  files: StorageFiles,
+  { replicaSets, continuous }: Pick<SearchQuery, 'replicaSets' | 'continuous'>,
+  password: Secret<string> | undefined,
+  { after, until }: { readonly after: readonly bigint[]; readonly until: Millis },
+  gaps: Gaps,
+): Promise<readonly ListedOplog[]> {
+  const oplogs: ListedOplog[] = [];
+  for (const [index, replicaSet] of replicaSets.entries()) {
+    const oplog = { replicaSet, continuous, ...(password && { password }) };
+    oplogs.push(await new ListedOplog(files, oplog, until, gaps.note).list(after[index]!));
+  }
+  return oplogs;
 }
 
 /** A timestamp in two halves, which is much cheaper than a bigint for each entry. */
@@ -150,15 +194,18 @@ function earliestOf(heads: readonly Head[]): Head {
  * Digests each oplog's entries after its own timestamp in `after`, and before `limit`. It merges them by cluster time, so that
  * a command that reaches several shards is found once, at its start.
  */
-export async function* readParts(
+export async function* readParts<Event>(
+  digest: Reducer<Event>,
   oplogs: readonly ListedOplog[],
   after: readonly bigint[],
   limit: bigint,
   { signal, advance }: Progress,
-): AsyncGenerator<Part> {
+): AsyncGenerator<Part<Event>> {
   const heads = oplogs.map((oplog, index) => new Head(oplog, after[index]!));
-  const digest = new Digest();
-  const takePart = (): Part => ({ events: digest.take(), lastEntries: heads.map((head) => head.lastTaken) });
+  const takePart = (): Part<Event> => ({
+    events: digest.take(),
+    lastEntries: heads.map((head) => head.lastTaken),
+  });
   const end = stampOf(limit);
   let [second, bytesInPart, bytesInTurn] = [0, 0, 0];
   try {

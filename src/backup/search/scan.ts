@@ -9,15 +9,15 @@
 import { setImmediate as yieldToOthers } from 'node:timers/promises';
 import { formatPosition } from '../../base/oplogPosition.ts';
 import type { Secret } from '../../base/secret.ts';
-import { formatList, formatMoment, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { formatList, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { timeOf, timestampAt } from '../../collections/oplog/timestamp.ts';
 import { MAX_FOUND_WRITES, type SearchQuery, type SearchResult } from '../../protocol/oplogSearch.ts';
 import type { Progress } from '../../system/progress.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { Detector } from './detector.ts';
-import type { OplogEvent } from './digest.ts';
+import { Digest, type OplogEvent } from './digest.ts';
 import { byTimestamp, countUnusual, type Finding, Findings, limited, overlaps } from './findings.ts';
-import { type Gap, ListedOplog, type Part, readParts } from './reader.ts';
+import { Gaps, type ListedOplog, listOplogs, type Part as PartOf, readParts } from './reader.ts';
 import { matchSweeps } from './sweeps.ts';
 
 /** The oplog before the period shows what is usual, including several passes of the TTL monitor. */
@@ -27,6 +27,8 @@ const [SHORTEST_WINDOW, LONGEST_WINDOW] = [2 * WARM_UP, HOUR];
 const MAX_KEPT_EVENTS = 100_000;
 const EVENTS_PER_TURN = 1_000;
 const TOO_MANY = `the period has more than ${MAX_FOUND_WRITES} drops and bursts, so some are not listed and a run may lack collections; search a shorter period or one application database, or run a full restore`;
+
+type Part = PartOf<OplogEvent>;
 
 /** The newest part of the period, which has been read before the rest. */
 interface Newest extends Part {
@@ -49,9 +51,6 @@ async function replay(events: readonly OplogEvent[], detector: Detector): Promis
   }
 }
 
-const describeGap = ({ replicaSet, from, to }: Gap): string =>
-  `the saved oplog of ${replicaSet} is missing or damaged from ${formatMoment(from)} to ${formatMoment(to)}; later positions need a later snapshot`;
-
 export class Scan {
   readonly #query: SearchQuery;
   readonly #password: Secret<string> | undefined;
@@ -59,8 +58,7 @@ export class Scan {
   readonly #detector: Detector;
   /** The last entry of each replica set that the detector has seen. */
   #cursors: readonly bigint[];
-  /** By replica set, the first part that could not be read. */
-  readonly #gaps = new Map<string, Gap>();
+  readonly #gaps = new Gaps();
   #newest: Newest | undefined;
   #readsBackward = true;
   /** How much of the next window has been read. */
@@ -85,10 +83,11 @@ export class Scan {
   }
 
   /** Whether this scan has the answer, or gets it by reading on. */
-  serves({ since, until, collection }: SearchQuery): boolean {
+  serves({ since, until, collection, tally }: SearchQuery): boolean {
+    if (tally) return false;
     // An earlier period would have to wait for the newest oplog.
     if ((this.#readsBackward || this.#newest) && until < this.#query.until) return false;
-    return this.#detector.hasOverflowed || this.#gaps.size > 0
+    return this.#detector.hasOverflowed || this.#gaps.warnings.length > 0
       ? since === this.#query.since && collection === this.#query.collection
       : since >= this.#query.since && since <= Math.max(this.#reached, this.#finished);
   }
@@ -120,11 +119,7 @@ export class Scan {
       writes: shown.map(present),
       smallWrites: smallWrites.slice(0, MAX_FOUND_WRITES).map(present),
       omitted: found.length - shown.length,
-      warnings: [
-        ...(isTruncated ? [TOO_MANY] : []),
-        ...[...this.#gaps.values()].sort((a, b) => a.from - b.from).map(describeGap),
-        ...this.#unknownCommands(query),
-      ],
+      warnings: [...(isTruncated ? [TOO_MANY] : []), ...this.#gaps.warnings, ...this.#unknownCommands(query)],
     };
   }
 
@@ -164,7 +159,8 @@ export class Scan {
   }
 
   async read(files: StorageFiles, until: Millis, progress: Progress): Promise<void> {
-    const oplogs = await this.#list(files, until);
+    const period = { after: this.#cursors, until };
+    const oplogs = await listOplogs(files, this.#query, this.#password, period, this.#gaps);
     while (this.#readsBackward) this.#readsBackward = await this.#readWindow(oplogs, until, progress);
     const newest = this.#newest;
     if (newest !== undefined) {
@@ -178,22 +174,8 @@ export class Scan {
     this.#finished = until;
   }
 
-  async #list(files: StorageFiles, until: Millis): Promise<readonly ListedOplog[]> {
-    const { continuous, replicaSets } = this.#query;
-    const noteGap = (gap: Gap): void => {
-      const known = this.#gaps.get(gap.replicaSet);
-      if (known === undefined || gap.from < known.from) this.#gaps.set(gap.replicaSet, gap);
-    };
-    const oplogs: ListedOplog[] = [];
-    for (const [index, replicaSet] of replicaSets.entries()) {
-      const oplog = { replicaSet, continuous, ...(this.#password && { password: this.#password }) };
-      oplogs.push(await new ListedOplog(files, oplog, until, noteGap).list(this.#cursors[index]!));
-    }
-    return oplogs;
-  }
-
   async #readForward(oplogs: readonly ListedOplog[], limit: bigint, progress: Progress): Promise<void> {
-    for await (const part of readParts(oplogs, this.#cursors, limit, progress)) {
+    for await (const part of readParts(new Digest(), oplogs, this.#cursors, limit, progress)) {
       for (const event of part.events) this.#detector.add(event);
       this.#moveCursors(part);
     }
@@ -236,6 +218,7 @@ export class Scan {
     const events: OplogEvent[] = [];
     let lastEntries: Part['lastEntries'] = [];
     for await (const part of readParts(
+      new Digest(),
       oplogs,
       oplogs.map(() => start),
       limit,

@@ -1,4 +1,5 @@
 /** Runs scans in the background while someone asks for them, and keeps the latest ones for further searches. */
+
 import { hash } from 'node:crypto';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { SearchResult } from '../../protocol/oplogSearch.ts';
@@ -9,6 +10,7 @@ import { whileProgressing } from '../../system/progress.ts';
 import type { WorkGroup } from '../../system/work.ts';
 import { type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { Scan } from './scan.ts';
+import { Tally } from './tally.ts';
 
 const ANSWER_WITHIN: Millis = 2 * SECOND;
 const PAUSE_AFTER: Millis = 30 * SECOND;
@@ -21,7 +23,7 @@ type WithFiles = (signal: AbortSignal, work: (files: StorageFiles) => Promise<vo
 
 interface Search {
   readonly source: string;
-  readonly scan: Scan;
+  readonly scan: Scan | Tally;
   paused?: boolean;
   timer?: NodeJS.Timeout;
   running?: { readonly ended: Promise<void>; readonly stop: AbortController } | undefined;
@@ -63,7 +65,7 @@ export class OplogSearches {
       (each) => each.source === source && each.scan.serves(command),
     ) ?? {
       source,
-      scan: new Scan(command, password),
+      scan: new (command.tally ? Tally : Scan)(command, password),
       errors: [],
     };
     this.#forget(search);
@@ -101,7 +103,7 @@ export class OplogSearches {
     }
     if (search.errors.length > 0) throw search.errors.pop();
     const result = search.scan.result(command);
-    if (result.done) search.scan.reopen();
+    if (result.done && search.scan instanceof Scan) search.scan.reopen();
     return result;
   }
 }

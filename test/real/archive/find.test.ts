@@ -43,6 +43,40 @@ test('each mistake is one row, without values', async () => {
   await expect(findWrites(db, '--until', '1d')).rejects.toThrow('no oplog is saved for that period');
 });
 
+test('--writes counts every write, and lists the changes to users, roles and indexes', async () => {
+  await db.withClient(async (client) => {
+    const admin = client.db('admin');
+    await admin.command({ createRole: 'spy', privileges: [], roles: ['readAnyDatabase'] });
+    await admin.command({ createUser: 'eve', pwd: 'canary-1', roles: ['spy'] });
+    await admin.command({ updateUser: 'eve', pwd: 'canary-2' });
+    await admin.command({ grantRolesToUser: 'eve', roles: ['root'] });
+    await admin.command({ dropUser: 'eve' });
+  }, 'userAdmin');
+  await db.withClient(async (client) => {
+    const prices = client.db('shop').collection('prices');
+    await prices.createIndex({ note: 1 }, { partialFilterExpression: { note: 'canary' } });
+    await prices.dropIndex('note_1');
+  }, 'databaseAdmin');
+  await searchOplog(db);
+  const printed = await stack.run('restore', 'find', 'shop', '--writes');
+  for (const row of [
+    /^shop.orders +201 +0 +201 /m,
+    /^shop.prices +200 +200 +0 /m,
+    /collection dropped +shop.carts /,
+    /database dropped +old /,
+    /role created +admin.spy +\S+ +readAnyDatabase@admin/,
+    /user created +admin.eve +\S+ +spy@admin/,
+    /user changed +admin.eve +\S+ +password/,
+    /user changed +admin.eve +\S+ +roles/,
+    /user dropped +admin.eve /,
+    /index created +shop.prices +\S+ +note_1/,
+    /index dropped +shop.prices +\S+ +note_1/,
+    /does not show reads/,
+  ])
+    expect(printed).toMatch(row);
+  expect(printed).not.toMatch(/canary|unknown/);
+});
+
 test('a mark in the console gets the collection back with its last insert', async () => {
   const [browser, errors] = [await launchBrowser(), [] as string[]];
   onTestFinished(() => browser.close());

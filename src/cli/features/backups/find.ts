@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DestructiveWrites, SwapRow, WriteRow } from '../../../api/oplogSearch.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { formatList, type Millis, SECOND } from '../../../base/units.ts';
+import { formatList, SECOND } from '../../../base/units.ts';
 import {
   byPosition,
   cutText,
@@ -18,9 +18,10 @@ import { MIN_BURST_WRITES } from '../../../protocol/oplogSearch.ts';
 import { type Context, inform, printData, structured } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { inLine, section, table } from '../../core/output.ts';
-import { timeOf } from '../../core/time.ts';
 import { collectionOptions } from './collectionOptions.ts';
+import { periodOf } from './period.ts';
 import { findDatabase } from './restorePoint.ts';
+import { listWrites } from './writes.ts';
 
 type Row = WriteRow & { readonly commands: readonly string[]; readonly replaceCommands: readonly string[] };
 
@@ -43,16 +44,12 @@ const HISTORY_NOTES = {
 const INCOMPLETE_RUN = `Collections with fewer than ${MIN_BURST_WRITES} such writes a second may be missing, also before its start; check the others.`;
 
 async function search(context: Context, name: string, options: Options): Promise<DestructiveWrites> {
-  const given = (option: string): Millis | undefined => {
-    const value = text(options, option);
-    return value === undefined ? undefined : timeOf(option, value, context.now());
-  };
   const filter = {
     collection: text(options, 'collection'),
     all: flag(options, 'all'),
     limit: options['limit'] as number | undefined,
   };
-  let period = { since: given('since'), until: given('until') };
+  let period = periodOf(context, options);
   const announced = new Set<string>();
   for (let shown = -1; ; await sleep(SECOND)) {
     const report = await context.client.call('GET namespaces/{ns}/mongodb/{name}/destructive-writes', {
@@ -167,6 +164,7 @@ function cellsOf(row: Row | SwapRow): readonly string[] {
 }
 
 export async function find(context: Context, options: Options, name: string): Promise<void> {
+  if (flag(options, 'writes')) return listWrites(context, options, name);
   const { terminal, namespace } = context;
   const report = await search(context, name, options);
   const database = { namespace, name, exists: (await findDatabase(context, name)) !== null };

@@ -11,6 +11,7 @@ import { presentList, presentObject } from '../../objects/present.ts';
 import { awaitUpload } from '../../objects/uploadRequest.ts';
 import { findDestructiveWrites } from './search.ts';
 import { importAll, present, scan } from './service.ts';
+import { listWrites } from './writes.ts';
 
 export function backupRoutes(deps: ApiDeps): readonly Endpoint[] {
   const entries = ({ key, query }: CallOf<(typeof BACKUPS)[keyof typeof BACKUPS]>): ReturnType<typeof scan> =>
@@ -41,6 +42,13 @@ export function backupRoutes(deps: ApiDeps): readonly Endpoint[] {
         const period = { since: query('since'), until: query('until') };
         return findDestructiveWrites(deps, key('MongoDB'), period, filter);
       },
+      listWrites: ({ key, query }) =>
+        listWrites(
+          deps,
+          key('MongoDB'),
+          { since: query('since'), until: query('until') },
+          query('collection'),
+        ),
       listBackupStorageContents: async (call) =>
         presentList('Backup', (await entries(call)).map(present), '', null),
       importBackups: async (call) =>

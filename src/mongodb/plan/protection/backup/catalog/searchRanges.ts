@@ -1,7 +1,7 @@
 /** The parts of the saved oplog that a search reads: those that a snapshot can be restored into. */
 
 import { joinPeriods, type Period } from '../../../../../base/uncertainTimes.ts';
-import { formatMoment, type Millis } from '../../../../../base/units.ts';
+import { formatMoment, type Millis, SECOND } from '../../../../../base/units.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
 import { endPointOf, startPointOf, timeOf, uncertainPeriodsOf } from './restorePoints.ts';
 import { type Candidate, hasOplog } from './selection.ts';
@@ -72,3 +72,22 @@ export const uncertainPeriodsIn = (
 
 export const uncertainPeriodWarning = ({ from, to }: Period): string =>
   `between ${formatMoment(from)} and ${formatMoment(to)}, ${WRONG_CLOCK}; all of that period is searched, its times are approximate, and its deletes or updates of one collection may count as one`;
+
+/** Its first and its last second. */
+interface Seconds {
+  readonly since: Millis;
+  readonly until: Millis;
+}
+
+/** The parts of a period that none of the others has. */
+export const uncoveredParts = (period: Seconds, others: readonly Seconds[]): readonly Seconds[] =>
+  others.reduce<readonly Seconds[]>(
+    (parts, other) =>
+      parts
+        .flatMap(({ since, until }) => [
+          { since, until: Math.min(until, other.since - SECOND) },
+          { since: Math.max(since, other.until + SECOND), until },
+        ])
+        .filter(({ since, until }) => since <= until),
+    [period],
+  );
