@@ -268,6 +268,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/certificates/', 'client certificates and CA rotation'],
     ['features/backups/', 'listing and importing the backups of a storage'],
     ['features/drills/', 'restore drills'],
+    ['features/evidence/', 'the lasting record of restorable periods, proofs and drills'],
     [
       'features/external/',
       'discovering and watching external replica sets, and inspecting the sources of migrations',

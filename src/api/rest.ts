@@ -1,5 +1,6 @@
 import type { SESSIONS, TOKENS } from './access.ts';
 import type { AUDIT } from './audit.ts';
+import type { BACKUP_REPORT } from './backupReport.ts';
 import type { BACKUPS, LATEST_WRITES } from './backups.ts';
 import type { CERTIFICATES } from './certificates.ts';
 import type { CONNECTIONS } from './connections.ts';
@@ -43,6 +44,7 @@ export type RestRoute = Values<
   | typeof NOTIFICATIONS
   | typeof OPERATIONS
   | typeof OPLOG_SEARCH
+  | typeof BACKUP_REPORT
   | typeof PODS
   | typeof API_KEYS
   | typeof QUERIES

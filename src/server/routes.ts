@@ -8,6 +8,7 @@ import { auditRoutes } from './features/audit/routes.ts';
 import { backupRoutes } from './features/backups/routes.ts';
 import { caRoutes } from './features/certificates/routes.ts';
 import { connectionRoutes } from './features/connections/routes.ts';
+import { evidenceRoutes } from './features/evidence/routes.ts';
 import { externalRoutes } from './features/external/routes.ts';
 import { fleetRoutes } from './features/fleet/routes.ts';
 import { healthRoutes } from './features/health/routes.ts';
@@ -61,6 +62,7 @@ export function apiRoutes(
     ...stateRoutes(deps),
     ...operationRoutes(deps),
     ...backupRoutes(deps),
+    ...evidenceRoutes(deps),
     ...recoveryRoutes(deps),
     ...resourceRoutes(deps),
   ];

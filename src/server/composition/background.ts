@@ -3,6 +3,7 @@
 import { readBackupsBack } from '../features/backups/readBack.ts';
 import { drillReconciler } from '../features/drills/reconciler.ts';
 import { scheduleDrills } from '../features/drills/schedule.ts';
+import { keepEvidence } from '../features/evidence/records.ts';
 import { startHistory } from '../features/history/start.ts';
 import { IncidentRecorder } from '../features/incidents/recorder.ts';
 import { DatabaseMetrics } from '../features/metrics/databases.ts';
@@ -42,6 +43,7 @@ export function startBackgroundWork(
   watchOriginals(deps);
   watchSuccessors(deps);
   scheduleDrills(deps);
+  keepEvidence(deps);
   collectIndexUse(deps);
   resources.defer(startHistory(core, options.metricHistory !== false));
 }

@@ -51,6 +51,15 @@ export function backupCommands(program: CliCommand): void {
     .option('--source <directory>', 'list only the backups of this source, as shown by -o wide')
     .addOption(new Option('-A, --all-namespaces', 'list backups in all namespaces').conflicts('storage'))
     .run(action('listBackups'));
+  backup
+    .subcommand('report [database]', 'list the restorable periods, their gaps, and each proof and drill')
+    .option(
+      '--since <time>',
+      'a time such as 2026-01-01T00:00:00Z, or a duration ago such as 365d (default: the first record)',
+    )
+    .option('--until <time>', 'a time, or a duration ago (default: now)')
+    .examples('belay backup report', 'belay backup report orders --since 365d -o json')
+    .run(async (c, o, name) => (await import('./report.ts')).report(c, o, name && bare(name)));
   backup.subcommand('describe <backup>', 'show the details of a backup').run(describe('backup'));
   backup
     .subcommand('cancel <backup>', 'cancel a waiting or running backup')
@@ -263,13 +272,22 @@ export function restoreCommands(program: CliCommand): void {
     )
     .option('--until <time>', 'a time, or a duration ago (default: the end of the saved oplog)')
     .option('--collection <namespace>', 'only this DATABASE or DATABASE.COLLECTION')
+    .addOption(
+      new Option(
+        '--writes',
+        'instead count all writes by collection, and list the changes to users, roles and indexes',
+      ).conflicts(['all', 'limit']),
+    )
     .option('--all', 'include recurring writes, such as those of TTL indexes')
     .option(
       '--limit <number>',
       'number of rows; the largest of each kind are chosen (default: 20)',
       parseCount,
     )
-    .examples('belay restore find orders --since 2d --collection shop.orders')
+    .examples(
+      'belay restore find orders --since 2d --collection shop.orders',
+      'belay restore find orders --writes --since 1d',
+    )
     .run(async (c, o, name) => (await import('./find.ts')).find(c, o, bare(name)));
   replacing(restore.subcommand('undo <restore>', 'return to the data that a restore replaced'))
     .examples('belay restore undo orders-20261129-100000-3fa1')
