@@ -6,7 +6,7 @@ kind: Secret
 metadata:
   name: snapshot-password
 stringData:
-  # Choose your own, and keep a copy: nothing can be restored without it.
+  # Belay refuses this password. Choose your own, and keep a copy: nothing can be restored without it.
   password: replace-this-password
 ---
 apiVersion: belay.dev/v1

@@ -4,7 +4,7 @@ kind: Secret
 metadata:
   name: catalog-password
 stringData:
-  password: change-me
+  password: replace-this-password
 ---
 apiVersion: mongodbcommunity.mongodb.com/v1
 kind: MongoDBCommunity

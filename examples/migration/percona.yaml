@@ -4,7 +4,7 @@ kind: Secret
 metadata:
   name: ledger-password
 stringData:
-  password: change-me
+  password: replace-this-password
 ---
 apiVersion: psmdb.percona.com/v1
 kind: PerconaServerMongoDB

@@ -77,6 +77,7 @@ const belay = mongodbStatusSchema
     placement: risksSchema.optional(),
     upgradeRisks: risksSchema.optional(),
     otherObjects: list(otherObject).optional(),
+    caPem: text.optional().describe('The CAs that clients must trust. Absent if the database has no TLS.'),
   });
 
 export const automationStatusSchema = object({ goalVersion: integer, processes: list(member), belay });

@@ -90,13 +90,18 @@ function shell(
   });
 }
 
+/** Replaces the placeholder that Belay refuses, as the manual tells a reader to. */
+export const withOwnPassword = (text: string): string =>
+  text.replaceAll('replace-this-password', 'a-password-of-my-own');
+
 /** Fills a reader's home directory with the examples and the page's files. Their backups go into it too. */
 export function prepareHome(home: string, page: string): string {
   mkdirSync(home, { recursive: true });
   symlinkSync(path.join(ROOT, 'simulator'), path.join(home, 'simulator'));
   cpSync(path.join(ROOT, 'examples'), path.join(home, 'examples'), { recursive: true });
-  const files = new Map(filesOf(read(page))).set('examples/backup.yaml', read('examples/backup.yaml'));
-  for (const [name, text] of files) writeFileSync(path.join(home, name), text.replaceAll('/var/tmp', home));
+  const examples = ['examples/backup.yaml', 'examples/migration/community.yaml'];
+  for (const [name, text] of [...filesOf(read(page)), ...examples.map((name) => [name, read(name)] as const)])
+    writeFileSync(path.join(home, name), withOwnPassword(text).replaceAll('/var/tmp', home));
   return home;
 }
 

@@ -60,7 +60,7 @@ export const FILE_CALLS = {
   readPart: (path: string, start: number, length: number): Promise<Buffer> =>
     buffer(createReadStream(path, { start, end: start + length - 1 })),
   open: async (id: string, path: string, flags: 'r' | 'w'): Promise<void> =>
-    void openFiles.set(id, await open(path, flags)),
+    void openFiles.set(id, await open(path, flags, 0o600)),
   /** Empty at the end of the file. */
   read: async (id: string, length: number): Promise<Buffer> => {
     const { buffer, bytesRead } = await fileOf(id).read(Buffer.allocUnsafe(length), 0, length);

@@ -119,7 +119,7 @@ const SECURITY: Table<NonNullable<MongodbComSpec['security']>> = {
         applied('enables TLS; without a prefix, with the Secrets `STATEFULSET-cert`'),
       ),
       mode: everywhere(
-        'TLS mode; `net.tls.mode` in the options is equivalent. Without any TLS setting, Belay gives a new database `preferTLS`',
+        'TLS mode; `net.tls.mode` in the options is equivalent. Without any TLS setting, Belay gives a new database `preferTLS`, or `requireTLS` if it has public access',
       ),
       ca: row(
         applied('Secret with the key `ca-pem`; needs a prefix'),

@@ -1,7 +1,7 @@
 import { equalValues } from '../../base/equal.ts';
 import { type AuthMode, defaultTlsMode, memberX509Obstacle, securitySchema } from '../kinds/security.ts';
 import { flattenConfig } from '../mongodb/managedKeys.ts';
-import { mapAt, textAt } from '../schema/paths.ts';
+import { mapAt, textAt, valueAt } from '../schema/paths.ts';
 import { Conversion, keptFields } from './conversion.ts';
 import type { TlsSetting } from './mongodbConfig.ts';
 import { usesTls } from './operatorRules.ts';
@@ -114,13 +114,15 @@ function withoutTls(
   const explicit = hasTlsSetting(spec);
   // For pods, the control plane applies the default to the automation config.
   const hasDefault = !explicit && conversion.target === 'hosts';
-  conversion.set('security.tls.mode', hasDefault ? defaultTlsMode(spec, stored) : 'disabled', 'security.tls');
+  const isExposed = spec.exposure !== undefined && valueAt(spec, ['exposure', 'enabled']) !== false;
+  const chosen = hasDefault ? defaultTlsMode(spec, stored, isExposed) : 'disabled';
+  conversion.set('security.tls.mode', chosen, 'security.tls');
   for (const { path, mode = 'disabled' } of settings)
     if (mode !== 'disabled')
       conversion.problem(path, 'requires TLS; set spec.security.tls.enabled: true, or remove this option');
   // belay.dev/v1 defaults to requireTLS, so a document that does not mention TLS gets a warning.
   if (explicit) conversion.mapped('security.tls', 'became spec.security.tls.mode: disabled');
-  else
+  else if (chosen !== 'requireTLS')
     conversion.warn(
       'security.tls',
       'clients can connect without TLS; to require it, set spec.security.tls.enabled: true',

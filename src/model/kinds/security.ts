@@ -85,11 +85,11 @@ export function memberX509Obstacle(spec: Loose): string | null {
 
 /**
  * The TLS mode of a database whose `mongodb.com/v1` document or automation config has no TLS setting. Members then encrypt, and
- * clients may. A database that runs without TLS stays so, and the members of an adopted replica set have none.
+ * clients may. They must if the database is created with public access. A database that runs without TLS stays so, and the
+ * members of an adopted replica set have none.
  */
-export function defaultTlsMode(spec: unknown, stored: unknown): 'disabled' | 'preferTLS' {
-  const isAdopted = valueAt(spec, ['adoption']) !== undefined;
-  return isAdopted || textAt(stored, 'spec', 'security', 'tls', 'mode') === 'disabled'
-    ? 'disabled'
-    : 'preferTLS';
+export function defaultTlsMode(spec: unknown, stored: unknown, isExposed: boolean): TlsMode {
+  const before = textAt(stored, 'spec', 'security', 'tls', 'mode');
+  if (valueAt(spec, ['adoption']) !== undefined || before === 'disabled') return 'disabled';
+  return isExposed && before !== 'preferTLS' && before !== 'allowTLS' ? 'requireTLS' : 'preferTLS';
 }

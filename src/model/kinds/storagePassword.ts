@@ -16,3 +16,12 @@ export const LINE_BREAK_HINT = 'a line break at its end is part of a password';
 
 /** On a Secret: its password replaces that of a storage, even if the existing backups need the previous one. */
 export const REPLACE_PASSWORD_ANNOTATION = 'belay.dev/replace-password';
+
+/** The passwords that the manual and the examples of any release have shown. */
+export const PUBLISHED_PASSWORDS: ReadonlySet<string> = new Set([
+  'replace-this-password',
+  'another-password',
+  'change-me',
+  'change-me-please',
+  'YOUR_PASSWORD',
+]);

@@ -78,7 +78,10 @@ export async function reconcileUser(scope: Scope): Promise<Outcome> {
   const secret =
     spec.connectionStringSecretName ?? defaultSecretName(database.metadata.name, resource.metadata.name, db);
   const srvHost = serviceDomain(database, clientService(database), scope.context.clusterDomain);
-  await scope.writeSecret(secret, connectionData(stored.config, srvHost, spec, password, copyPassword));
+  await scope.writeSecret(
+    secret,
+    connectionData(stored.config, srvHost, spec, password, { copyPassword, caPem: goal.belay?.caPem }),
+  );
   const previous = resource.status?.connectionStringSecretName ?? secret;
   if (previous !== secret) await scope.writeSecret(previous, {});
   Object.assign(scope.status, { roles: spec.roles, connectionStringSecretName: secret });

@@ -56,6 +56,7 @@ export const goalSchema = z.object({
       placement: z.unknown().optional(),
       risks: z.unknown().optional(),
       upgradeRisks: z.unknown().optional(),
+      caPem: z.string().optional(),
       otherObjects: z.array(z.unknown()).optional(),
       users: z
         .array(
@@ -174,6 +175,7 @@ export function automationConfigOf(
           keyFile: inputs.keyFile,
           migrationSource: inputs.migrationSource,
           ...(inputs.exactVersion && { exactVersion: true }),
+          ...(database.spec.externalAccess !== undefined && { exposed: true }),
           ...(spec.replicaSetName !== undefined && { name: database.name }),
         }
       : undefined,

@@ -100,6 +100,7 @@ export type AutomationConfig = Loose &
       migrationSource: StringMap;
       restored: boolean;
       exactVersion: boolean;
+      exposed: boolean;
       spec: MongodbComSpec;
     };
   }>;

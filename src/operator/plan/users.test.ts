@@ -36,11 +36,22 @@ test('each horizon has a connection string with its addresses', () => {
 
 test('a connection Secret can leave the password out, and still selects SCRAM', () => {
   const config = { processes: [{ hostname: 'db-0.test', args2_6: { net: { port: 27017 } } }] };
-  expect(connectionData(config, 'db-svc.test', APP, 'pw', false)).toEqual({
+  expect(connectionData(config, 'db-svc.test', APP, 'pw', { copyPassword: false })).toEqual({
     'connectionString.standard': 'mongodb://db-0.test:27017/?authSource=admin&tls=false',
     'connectionString.standardSrv': 'mongodb+srv://db-svc.test/?authSource=admin&tls=false',
     username: 'app',
   });
+});
+
+test.each([
+  [undefined, true],
+  ['preferTLS', true],
+  ['disabled', false],
+])('with the TLS mode %s, a connection Secret has TLS and the CA: %s', (mode, tls) => {
+  const config = { processes: [{ hostname: 'db-0.test', args2_6: { net: { port: 27017, tls: { mode } } } }] };
+  const data = connectionData(config as never, 'db-svc.test', APP, 'pw', { caPem: 'the CA' });
+  expect(data['connectionString.standard']).toContain(`tls=${tls}`);
+  expect(data['ca.crt']).toBe(tls ? 'the CA' : undefined);
 });
 
 test('B3.5 a user name belongs to the resource that created it, or else to the oldest', () => {

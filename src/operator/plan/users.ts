@@ -106,19 +106,24 @@ export function connectionData(
   srvHost: string,
   { username, db }: Identity,
   password: string | undefined,
-  copyPassword = true,
+  {
+    copyPassword = true,
+    caPem,
+  }: { readonly copyPassword?: boolean | undefined; readonly caPem?: string | undefined } = {},
 ): StringMap {
   const all = config.processes ?? [];
   const routers = all.filter((process) => process.processType === 'mongos');
   const processes = routers.length > 0 ? routers : all;
   const options = processes[0]?.args2_6 ?? {};
   const replicaSet = options.replication?.replSetName;
+  const mode = options.net?.tls?.mode;
+  // Without a mode, the control plane chooses one, and names a CA if that has TLS.
+  const tls = mode === undefined ? caPem !== undefined : mode !== 'disabled';
   const query = new URLSearchParams({
     authSource: db,
     ...(password === undefined ? { authMechanism: 'MONGODB-X509' } : {}),
     ...(replicaSet === undefined ? {} : { replicaSet }),
-    // Without a mode, the members may have certificates of Belay's own CA, which the application does not trust.
-    tls: String((options.net?.tls?.mode ?? 'disabled') !== 'disabled'),
+    tls: String(tls),
   });
   const copied = copyPassword ? password : undefined;
   const credentials =
@@ -134,6 +139,7 @@ export function connectionData(
     'connectionString.standard': uri(hosts),
     'connectionString.standardSrv': `mongodb+srv://${credentials}${srvHost}/?${query}`,
     ...Object.fromEntries(external),
+    ...(tls && caPem !== undefined && { 'ca.crt': caPem }),
     username,
     ...(copied === undefined ? {} : { password: copied }),
   };

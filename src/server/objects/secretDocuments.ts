@@ -4,6 +4,7 @@ import type { SecretKeys } from '../../api/secrets.ts';
 import { notFound, type Problem, refused } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
+import { PUBLISHED_PASSWORDS, REPLACE_PASSWORD_ANNOTATION } from '../../model/kinds/storagePassword.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { allows, type Identity } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -44,11 +45,31 @@ export function secretProblems(secret: SecretDocument): readonly Problem[] {
   return problems;
 }
 
+interface Conditions {
+  readonly dryRun: boolean;
+  readonly by: Identity | null;
+  /** The caller has chosen the values. Those of another server or program are what they are. */
+  readonly isChosen?: boolean;
+}
+
+/** A value that is stored already stays, and existing backups can need a published password. */
+function refusePublished(
+  { name, values, replacesPassword }: SecretDocument,
+  changed: readonly string[],
+): void {
+  const key = changed.find((each) => PUBLISHED_PASSWORDS.has(values[each]?.reveal().trim() ?? ''));
+  if (key === undefined || replacesPassword) return;
+  throw refused(
+    `the key ${key} of Secret ${name} has the password of an example, which anyone can look up`,
+    `replace it with your own, such as the output of openssl rand -hex 16, and keep a copy. Only if existing backups need it, annotate the Secret with ${REPLACE_PASSWORD_ANNOTATION}: "true"`,
+  );
+}
+
 /** Stores changed values and removes omitted keys. Throws `Refused` for a managed secret, or if backups would lose their password. */
 export async function applySecret(
   deps: PasswordDeps,
   secret: SecretDocument,
-  { dryRun, by }: { readonly dryRun: boolean; readonly by: Identity | null },
+  { dryRun, by, isChosen = by !== null }: Conditions,
 ): Promise<{ readonly outcome: Outcome; readonly warnings: readonly Problem[] }> {
   const { namespace, name, values } = secret;
   const known = await keysOf(deps, namespace, name);
@@ -60,6 +81,7 @@ export async function applySecret(
     return { outcome: 'configured', warnings: [{ path: 'data', message }] };
   }
   const changed = await changedKeys(deps, secret);
+  if (isChosen) refusePublished(secret, changed);
   const published = known.includes(OWNER_KEY) ? PUBLISHED_KEYS : [];
   const dropped = known.filter((key) => !Object.hasOwn(values, key) && !published.includes(key));
   const outcome =

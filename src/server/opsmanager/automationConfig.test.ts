@@ -464,3 +464,13 @@ test('a config without a TLS mode gets preferTLS, unless its database runs witho
   expect(await modeAfter(unset)).toBe('preferTLS');
   expect([await modeAfter(config()), await modeAfter(unset)]).toEqual(['disabled', 'disabled']);
 });
+
+test('a new database with public access requires TLS by default, and its status names the CA', async () => {
+  const exposed = { ...config(), belay: { exposed: true } };
+  for (const process of exposed.processes) process.args2_6.net.tls = undefined;
+  const { id } = await project('public', exposed);
+  await applied(id);
+  expect((await specOf('public')).security.tls.mode).toBe('requireTLS');
+  const status = async () => (await om.call('GET', `/groups/${id}/automationStatus`)).belay;
+  await expect.poll(status).toMatchObject({ caPem: expect.stringContaining('BEGIN CERTIFICATE') });
+});

@@ -149,7 +149,7 @@ async function applyStorage(call: ProjectCall, body: z.output<typeof storageSche
       values: Object.fromEntries(values.map(([key, value]) => [key, secret(value)])),
       replacesPassword: passwordChange === 'Replace',
     },
-    { dryRun: false, by: null },
+    { dryRun: false, by: null, isChosen: true },
   );
   const object = await applySpec();
   call.audit.changed ||= outcome !== 'unchanged' || changed === true;

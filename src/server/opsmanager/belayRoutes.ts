@@ -4,6 +4,7 @@ import { IMPORT_RECORD, PROJECT } from '../../api/opsManager.ts';
 import { equalValues } from '../../base/equal.ts';
 import { asBelayError } from '../../base/error.ts';
 import { warning } from '../../base/findings.ts';
+import { definedFields } from '../../base/records.ts';
 import { keyOf } from '../../engine/informer.ts';
 import {
   PLACEMENT_ANNOTATION,
@@ -11,6 +12,7 @@ import {
   risksOf,
   UPGRADE_ANNOTATION,
 } from '../../model/kinds/risk.ts';
+import { clientCaPem } from '../features/connections/service.ts';
 import { ApiError, notFound } from '../features/projects/errors.ts';
 import { changeObject } from '../objects/objects.ts';
 import { drillStatus } from './backupRoutes.ts';
@@ -44,6 +46,7 @@ export const BELAY_ROUTES: readonly ProjectRoute[] = serveInProject(PROJECT, {
       placement: risksOf(database.metadata.annotations, PLACEMENT_ANNOTATION),
       upgradeRisks: risksOf(database.metadata.annotations, UPGRADE_ANNOTATION),
       otherObjects: otherObjects(deps.informer, database),
+      ...definedFields({ caPem: await clientCaPem(deps, database) }),
     };
     const agents = podAgents(deps, project.id, status.belay.binaries);
     return { ...status, belay: { ...status.belay, ...more, agents } };

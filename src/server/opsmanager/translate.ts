@@ -35,6 +35,8 @@ export interface Translation {
   readonly exactVersion: boolean;
   /** No process has `net.tls.mode`; see `documentFor`. */
   readonly lacksTlsMode: boolean;
+  /** The pods have Services for clients outside the cluster. */
+  readonly isExposed: boolean;
   /** The content of the Secrets that `spec.adoption` and `spec.migration` name, by the Secret's name. */
   readonly secrets: Readonly<Record<string, Readonly<Record<string, Secret<string>>>>>;
   readonly origins: Origins;
@@ -84,6 +86,7 @@ export function translate(input: Loose, owner: Owner): Translation | null {
       spec: plain(spec),
     },
     exactVersion: config.belay.exactVersion === true,
+    isExposed: config.belay.exposed === true,
     lacksTlsMode: processes.every(({ args }) => args['net.tls.mode'] === undefined),
     secrets: {
       [adoptedKeySecret(owner)]: secretValues({ keyfile: config.belay.keyFile }),
@@ -98,10 +101,10 @@ export function translate(input: Loose, owner: Owner): Translation | null {
 }
 
 /** The document to apply over `stored`. */
-export function documentFor({ document, lacksTlsMode }: Translation, stored: unknown): Loose {
+export function documentFor({ document, lacksTlsMode, isExposed }: Translation, stored: unknown): Loose {
   if (!lacksTlsMode) return document;
   const spec = mapAt(document, 'spec');
-  const security = { ...mapAt(spec, 'security'), tls: { mode: defaultTlsMode(spec, stored) } };
+  const security = { ...mapAt(spec, 'security'), tls: { mode: defaultTlsMode(spec, stored, isExposed) } };
   return { ...document, spec: { ...spec, security } };
 }
 

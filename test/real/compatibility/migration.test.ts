@@ -1,8 +1,10 @@
 /** Applies resources of the MongoDB Community and Percona operators with the CLI. */
+
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { Database } from '../../support/database.ts';
+import { withOwnPassword } from '../../support/pages.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { LONG, ROOT, Stack } from '../../support/stack.ts';
 
@@ -16,7 +18,7 @@ beforeAll(async () => {
   backups = path.join(stack.dir, 'backups');
   mkdirSync(backups);
   input = ['community', 'percona']
-    .map((name) => readFileSync(path.join(ROOT, `examples/migration/${name}.yaml`), 'utf8'))
+    .map((name) => withOwnPassword(readFileSync(path.join(ROOT, `examples/migration/${name}.yaml`), 'utf8')))
     .join('---\n')
     .replace('/mnt/backups', backups)
     .replace('oplogSpanMin: 5', 'oplogSpanMin: 0.05');
@@ -35,7 +37,7 @@ test.each([
     operationProfiling: { slowOpThresholdMs: 250 },
   });
   const user = `${name}-admin-app`;
-  expect((await database.login(user)).connectionString).toContain('//app:change-me@');
+  expect((await database.login(user)).connectionString).toContain('//app:a-password-of-my-own@');
   await database.withClient(async (client) => {
     const items = client.db('shop').collection('items');
     await items.insertOne({ n: 1 });

@@ -70,11 +70,11 @@ describe.skipIf(noEngine)('an empty volume', () => {
   test('refuses a wrong password', async () => {
     await example.deleteVolume();
     const password = example.read('secrets/backup-password');
-    example.edit('secrets/backup-password', password, 'another-password');
+    example.edit('secrets/backup-password', password, 'a-different-password');
     expect((await example.attempt('docker compose up --wait mongo')).code).not.toBe(0);
     await expectUnavailable(/password of the BackupStorage does not open/);
     await example.run('docker compose rm --stop --force mongo');
-    example.edit('secrets/backup-password', 'another-password', password);
+    example.edit('secrets/backup-password', 'a-different-password', password);
   });
 
   test('does not return to an earlier generation when the latest has lost its snapshot', async () => {

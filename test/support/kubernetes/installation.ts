@@ -220,7 +220,10 @@ export class Installation {
     { srv = false, ...options }: MongoClientOptions & { readonly srv?: boolean } = {},
   ): Promise<MongoClient> {
     const secret = await this.secret(secretName);
-    const client = new MongoClient(String(secret[`connectionString.standard${srv ? 'Srv' : ''}`]), options);
+    const client = new MongoClient(String(secret[`connectionString.standard${srv ? 'Srv' : ''}`]), {
+      ...(secret['ca.crt'] && !options.tlsCAFile && { ca: String(secret['ca.crt']) }),
+      ...options,
+    });
     this.#clients.push(client);
     return client.connect();
   }

@@ -268,14 +268,14 @@ test('recovery-point', async () => {
 
 test('passwords', async () => {
   for (const [name, password] of Object.entries({
-    app: 'change-me',
-    'orders-backups-password': 'YOUR_PASSWORD',
+    app: 'changeme',
+    'orders-backups-password': 'your-secret',
   }))
     await apply({ apiVersion: 'v1', kind: 'Secret', metadata: { name }, stringData: { password } });
   await runFix('passwords');
   await untilPassed('passwords');
   await apply(app({ passwordSecretKeyRef: { name: 'app' } }));
-  expect(JSON.stringify(await findings('passwords'))).not.toContain('change-me');
+  expect(JSON.stringify(await findings('passwords'))).not.toContain('changeme');
   // The command waits for the database to confirm the password.
   const ticking = setInterval(() => void cli.api.clock.advance(5 * SECOND), 10);
   await runFix('passwords').finally(() => clearInterval(ticking));

@@ -65,6 +65,16 @@ export async function connectionOf(
   };
 }
 
+/** The CAs that clients must trust; undefined without TLS, and before the database has been reconciled. */
+export async function clientCaPem(
+  deps: Pick<ApiDeps, 'store' | 'secrets' | 'databaseCaPem'>,
+  { metadata, spec }: StoredObject<'MongoDB'>,
+): Promise<string | undefined> {
+  const stored = spec.security?.tls?.mode === 'disabled' ? null : await deps.store.loadState(metadata.uid);
+  if (stored === null) return undefined;
+  return (await suppliedCaPem(deps.secrets, stored.value as State)) ?? deps.databaseCaPem(metadata.uid);
+}
+
 /** A user's connection string for a log, with the word PASSWORD in place of the password. */
 export function withPlaceholder(plain: string, user: StoredObject<'MongoDBUser'>): string {
   const password = passwordSecret(user) === null ? null : new Secret('PASSWORD');

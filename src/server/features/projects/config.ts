@@ -78,6 +78,8 @@ const extensionSchema = z.strictObject({
   deleteData: flag,
   restored: flag,
   exactVersion: flag,
+  /** Clients outside the cluster can reach the pods. */
+  exposed: flag,
   /** The name of a database whose replica set has another one. */
   name: someText().optional(),
   /** With `spec.sites`, the zone of each process by its name. */
