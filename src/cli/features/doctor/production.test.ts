@@ -1,6 +1,8 @@
 /** Each check fails, and passes after its printed fix. The tests build on each other. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { type CliRig, makeCli } from '../../../../test/support/cli/rig.ts';
 import { startReceiver } from '../../../../test/support/receiver.ts';
@@ -241,6 +243,8 @@ test('alerts, which need a new test after a change', async () => {
 
 test('recovery-point', async () => {
   await cli.api.control.close();
+  // The statuses that the tests set would otherwise become outdated.
+  Object.defineProperty(cli.api.control.engine.leases, 'renewals', { get: () => cli.api.clock.now() });
   await runFix('recovery-point');
   expect((await findings('recovery-point'))[0]?.message).toContain('no time can be restored');
   for (const [age, status, count] of [
@@ -277,8 +281,8 @@ test('passwords', async () => {
   await apply(app({ passwordSecretKeyRef: { name: 'app' } }));
   expect(JSON.stringify(await findings('passwords'))).not.toContain('changeme');
   // The command waits for the database to confirm the password.
-  const ticking = setInterval(() => void cli.api.clock.advance(5 * SECOND), 10);
-  await runFix('passwords').finally(() => clearInterval(ticking));
+  const fixed = runFix('passwords').then(() => true);
+  while (!(await Promise.race([fixed, sleep(10, false)]))) await cli.api.clock.advance(5 * SECOND);
   await untilPassed('passwords');
 });
 
