@@ -226,14 +226,18 @@ export class MaintenanceService {
   }
 
   /** `by` is the requester, for events. */
-  async drop(uid: string, options: TaskOptions = {}, by = ''): Promise<TaskReply> {
-    const reply = await this.#transact((manager, now) => dropTask(manager, uid, now, options), { by });
-    if (reply.status === 'SUCCESS') return reply;
-    const object =
-      (await this.#taskStore.find(uid, 'undecided')) ?? (await this.#taskStore.find(uid, 'refused'));
-    if (object === null) return reply;
-    await this.#taskStore.remove(taskKey(object.metadata.name));
-    return { ...reply, status: 'SUCCESS', issues: [], cause: undefined };
+  drop(uid: string, options: TaskOptions = {}, by = ''): Promise<TaskReply> {
+    // A document is removed within the transaction, so that it is not evaluated meanwhile.
+    const drop: Work<TaskReply> = async (manager, now) => {
+      const reply = dropTask(manager, uid, now, options);
+      if (reply.status === 'SUCCESS') return reply;
+      const object =
+        (await this.#taskStore.find(uid, 'undecided')) ?? (await this.#taskStore.find(uid, 'refused'));
+      if (object === null) return reply;
+      await this.#taskStore.remove(taskKey(object.metadata.name));
+      return { ...reply, status: 'SUCCESS', issues: [], cause: undefined };
+    };
+    return this.#transact(drop, { by });
   }
 
   /** Unlike `get`, does not evaluate an undecided document. */
@@ -531,6 +535,8 @@ export class MaintenanceService {
   }
 
   async #gone(object: StoredObject): Promise<void> {
+    // An evaluation of the document may be under way.
+    await this.#turn.catch(() => undefined);
     const id = [...this.#taskRefs].find(([, place]) => place.uid === object.metadata.uid)?.[0];
     if (id === undefined) return;
     await this.#transact((manager) => manager.drop(id)).catch((failure) => {
