@@ -107,7 +107,8 @@ async function measure(database: Database, connection: MongoClient): Promise<rea
   const [backups, client] = [new Backups(database), new Client(orders)];
   const predicted = async (from: string | undefined): Promise<Prediction> => {
     const { predictions } = await backups.untilSummary(
-      ({ predictions }) => predictions?.[0]?.monthly !== undefined && predictions[0].restore.from === from,
+      ({ predictions }) =>
+        predictions?.[0]?.restore.from === from && predictions?.[0]?.restore.countedUntil !== undefined,
     );
     return predictions![0]!;
   };

@@ -207,7 +207,7 @@ export const PLANNER_LAYERS: Layers = [
   ['protection/rehearsal/', 'rehearsals of upgrades and index changes on a copy'],
   ['protection/proof/', 'restoring a part of each snapshot'],
   ['protection/drill/', 'restore drills'],
-  ['protection/prediction/', 'the expected times and bytes of backups'],
+  ['protection/prediction/', 'the expected times and bytes of backups, and when a snapshot is due'],
   ['changes/volumes/', 'expanding volumes'],
   ['seeding/', 'filling a new member from a snapshot'],
   ['repair/', 'lost hosts, damaged members, resyncs and replacements'],

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { oplogRange } from './oplogRanges.ts';
-import { list, number, object, secretText, text } from './schema.ts';
+import { list, number, type ObjectOf, object, secretText, text } from './schema.ts';
 import { storage } from './storage.ts';
 
 /** An idle replica set uploads a segment only after this many intervals. */
@@ -21,9 +21,16 @@ export const archiveGoal = object({
 });
 export type ArchiveGoal = z.output<typeof archiveGoal>;
 
+const WRITES = { entries: number, oplogBytes: number, storedBytes: number };
+export type Writes = ObjectOf<typeof WRITES>;
+
 /** The writes in each second, as a mean over about a day. */
-const writeRate = object({ entries: number, oplogBytes: number, storedBytes: number });
+const writeRate = object(WRITES);
 export type WriteRate = z.output<typeof writeRate>;
+
+/** All writes between two times of the oplog. */
+const writeCount = object({ ...WRITES, since: number, until: number });
+export type WriteCount = z.output<typeof writeCount>;
 
 /** The archive of the member's replica set. */
 export const archiveFacts = object({
@@ -41,6 +48,8 @@ export const archiveFacts = object({
   backlogShare: number.exactOptional(),
   /** The write rate, from the segments that this agent has uploaded since it started. */
   writeRate: writeRate.exactOptional(),
+  /** The writes that this agent has uploaded since it started, or since it took over from another. */
+  written: writeCount.exactOptional(),
 });
 export type ArchiveFacts = z.output<typeof archiveFacts>;
 

@@ -9,6 +9,8 @@ import type { HostFacts, MemberFacts } from './facts.ts';
 const LIMITATIONS = {
   /** Includes stopping a member that has started on outdated data, without a control plane. */
   withholding: 'stop a member whose data must not be served',
+  /** Includes counting the archived writes. */
+  replayProofs: 'prove all oplog since a snapshot',
 } as const;
 
 export type Feature = keyof typeof LIMITATIONS;

@@ -150,7 +150,12 @@ const recoveryJob = union('kind', {
   /** Reads the whole snapshot and the oplog, and needs no disk space. */
   check: jobFields,
   /** Restores a part of the snapshot, and reads it back. It downloads at most `maxBytes` of files and oplog. */
-  proof: { ...jobFields, maxBytes: number },
+  proof: {
+    ...jobFields,
+    maxBytes: number,
+    /** The proof stands in for a new snapshot. It reads all saved oplog until `time`, which does not count against `maxBytes`. */
+    wholeOplog: flag.exactOptional(),
+  },
   /** Copies `db.collection` into the running database under a name that does not exist there. */
   collection: { ...collectionFields, from: text, to: text },
   /**

@@ -47,7 +47,7 @@ export interface RecoveryContext {
   /** Gets the last log lines of a temporary mongod that has exited by itself. */
   readonly logExit?: (lines: readonly string[]) => void;
   /** Gets the size of each download, and throws if the job may not make it. */
-  readonly beforeDownload?: (bytes: Bytes) => void;
+  readonly beforeDownload?: (bytes: Bytes, content?: 'savedOplog') => void;
   /** Adds to the download that a collection restore reports. */
   readonly downloaded?: (addition: Partial<SnapshotDownload>) => void;
   /** Reports what a collection restore has left out. */

@@ -22,6 +22,10 @@ export const backupFailureOf = (
     (each) => each.type === 'BackupReady' && isProblem(each) && !STARTING.includes(each.reason),
   );
 
+/** The time of the newest backup or, after nights without a snapshot, the time until which its oplog is proven. */
+export const lastBackupTime = ({ backup }: Partial<MongoDBStatus>): string | undefined =>
+  backup?.lastSuccessful?.provenUntil ?? backup?.lastSuccessful?.restoreTo;
+
 const unprotected = (message: string): Protection => ({ label: 'Not protected', until: null, message });
 
 /** Whether a proof or a drill vouches for the newest backup. */

@@ -187,7 +187,7 @@ export const backupSchema = z.strictObject({
   recoveryWindow: windowLength
     .optional()
     .describe(
-      'Any moment of this period can be restored. Belay takes daily snapshots and archives the oplog, both encrypted, so the storage needs a password. Defaults to "14d", unless a schedule is logical or physical, or schedules is [].',
+      'Any moment of this period can be restored. Belay takes snapshots when they pay and archives the oplog, both encrypted, so the storage needs a password. Defaults to "14d", unless a schedule is logical or physical, or schedules is [].',
     ),
   copies: z
     .array(copySchema)
@@ -195,6 +195,11 @@ export const backupSchema = z.strictObject({
     .optional()
     .describe(
       'More storages that each keep a complete recovery window, with their own snapshots and oplog archive. Requires recoveryWindow.',
+    ),
+  maxRestoreTime: durationWithin('10s', '30d')
+    .optional()
+    .describe(
+      'The longest time that a restore from the main storage should take. Belay takes snapshots as often as its prediction needs for that, also besides the schedules, or warns that it cannot be met. Requires recoveryWindow.',
     ),
   confirmRetention: z
     .string()

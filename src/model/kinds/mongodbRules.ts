@@ -36,7 +36,7 @@ import {
 } from './mongodb.ts';
 import { fcvFormProblems } from './mongodbFcv.ts';
 import { checkOptions, configFields } from './mongodbOptions.ts';
-import { copyProblems, windowSeriesProblems, windowWarnings } from './recoveryWindow.ts';
+import { copyProblems, restoreTimeProblems, windowSeriesProblems, windowWarnings } from './recoveryWindow.ts';
 import { checkRoles } from './roleRules.ts';
 import { memberX509Obstacle } from './security.ts';
 import { overrideSections } from './shards.ts';
@@ -265,7 +265,12 @@ function checkWindows(spec: Loose, problems: Problem[]): void {
       problems.push({ path: `${path}.duration`, message: 'must be from 1m to 7d' });
     }
   }
-  problems.push(...backupPolicyProblems(spec), ...windowSeriesProblems(spec), ...copyProblems(spec));
+  problems.push(
+    ...backupPolicyProblems(spec),
+    ...windowSeriesProblems(spec),
+    ...copyProblems(spec),
+    ...restoreTimeProblems(spec),
+  );
   const seen = new Set<string>();
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries()) {
     checkCron(`spec.backup.schedules[${index}].cron`, textAt(schedule, 'cron'), problems);

@@ -7,7 +7,7 @@ import { blockSchema, healthSchema, lockSchema } from './health.ts';
 import { migrationStatusSchema } from './migration.ts';
 import { oplogFileSchema } from './oplogFile.ts';
 import { patchStatusSchema } from './patches.ts';
-import { predictionSchema } from './prediction.ts';
+import { nextSnapshotSchema, predictionSchema } from './prediction.ts';
 import { proofSummarySchema } from './proof.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { readBackSummarySchema } from './readBack.ts';
@@ -193,6 +193,9 @@ const backupSummary = z.strictObject({
     .strictObject({
       name: z.string().describe('Name of the Backup.'),
       restoreTo: timestampText().describe('Point in time at which the backup is consistent.'),
+      provenUntil: timestampText()
+        .optional()
+        .describe('A proof has replayed the oplog after it until this time, in place of a new snapshot.'),
     })
     .optional()
     .describe('The newest backup that can be restored.'),
@@ -273,6 +276,9 @@ const backupSummary = z.strictObject({
           .describe(
             'Time of the data in its last usable backup, or in an unscheduled one of the same type and storage.',
           ),
+        provenUntil: timestampText()
+          .optional()
+          .describe('Of an automatic schedule: how far a snapshot or a proof in its place has reached.'),
       }),
     )
     .describe('The active schedules.'),
@@ -283,6 +289,10 @@ const backupSummarySchema = backupSummary.extend({
     .array(predictionSchema)
     .optional()
     .describe("From this database's own measurements, for each storage that has a snapshot."),
+  nextSnapshots: z
+    .array(nextSnapshotSchema)
+    .optional()
+    .describe('For each storage whose snapshots Belay times itself.'),
   readBack: z
     .array(readBackSummarySchema)
     .optional()

@@ -285,6 +285,7 @@ const WARNINGS = {
     SnapshotSpaceLow: "The next snapshot's spool, or the growth of the files, does not fit on the member's volume.",
     OplogShortForSnapshot: ['The next snapshot is predicted to need over half of the time that an oplog covers.', { alert: 'OplogWindowShort', delay: HOUR }],
     DrillLimitShort: "A restore is predicted to take more than half of the scheduled drills' time limit.",
+    RestoreTimeNotMet: ['A restore is predicted to take longer than spec.backup.maxRestoreTime.', { alert: 'BackupOverdue', delay: HOUR }],
     SnapshotStallsWrites: 'The next snapshot will stall writes.',
     ClockSkew: ['Recent writes cannot be restored by their time, because a clock was wrong.', { alert: 'ClockSkew', delay: 0 }],
     LocksExpiring: ['The locks of a storage with extendLocks are missing, or less than half of their period is left.', { alert: 'LocksExpiring', delay: HOUR }],

@@ -16,7 +16,7 @@ export const proofPolicySchema = z.strictObject({
   maxDownload: bytesText()
     .optional()
     .describe(
-      `The most that a proof downloads of each replica set's files and oplog. Defaults to ${DEFAULT_MAX_DOWNLOAD}.`,
+      `The most that a proof downloads of each replica set's files and oplog. In a night without a snapshot, the oplog does not count. Defaults to ${DEFAULT_MAX_DOWNLOAD}.`,
     ),
   readBackPeriod: durationWithin('1m', '365d')
     .optional()
@@ -46,6 +46,13 @@ export const proofVerdictSchema = z.object({
       "Of a failure. Setup: the build, the options or the password restore no snapshot. Damage: stored files are missing or altered. Snapshot: mongod fails on the snapshot's files. Oplog: only the replay fails.",
     ),
   downloadedBytes: z.number().describe('An upper bound of the downloaded files and oplog.'),
+  wholeOplog: z
+    .object({
+      downloadedBytes: z.number().describe('The downloaded oplog, in addition to the other downloads.'),
+      readMillis: z.number().optional().describe('Time to read it once. Absent unless all of it was read.'),
+    })
+    .optional()
+    .describe('Set if the proof stood in for a new snapshot, and so had to read all oplog since this one.'),
 });
 export type ProofVerdict = DeepReadonly<z.output<typeof proofVerdictSchema>>;
 
@@ -53,6 +60,11 @@ export const proofSchema = z.strictObject({
   ...proofVerdictSchema.shape,
   at: timestampText().describe('When the proof ended.'),
   failingSince: timestampText().optional().describe('When the first of the failed proofs in a row ended.'),
+  target: timestampText().optional().describe('The time until which such a proof had to replay the oplog.'),
+  provenTimes: z
+    .array(timestampText())
+    .optional()
+    .describe('The targets that those proofs have reached, oldest first.'),
   setup: z
     .string()
     .describe('Changes with the build, the settings, the keys and the storage that were used.'),

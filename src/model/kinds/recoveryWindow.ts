@@ -46,6 +46,12 @@ export function copyProblems(spec: Loose): readonly Problem[] {
   );
 }
 
+export const restoreTimeProblems = (spec: Loose): readonly Problem[] =>
+  textAt(spec, 'backup', 'maxRestoreTime') === undefined ||
+  textAt(spec, 'backup', 'recoveryWindow') !== undefined
+    ? []
+    : [{ path: 'spec.backup.maxRestoreTime', message: `requires ${WINDOW_FIELD}; set it, such as "14d"` }];
+
 /** Undefined without a window, and while backups are disabled. */
 export const windowOf = (spec: unknown): string | undefined =>
   booleanAt(spec, 'backup', 'enabled') === false ? undefined : textAt(spec, 'backup', 'recoveryWindow');

@@ -24,6 +24,7 @@ import { plan } from '../plan/plan.ts';
 import { withoutBackupSteps } from '../plan/protection/backup/plan.ts';
 import { backupEvents, backupStatuses } from '../plan/protection/backup/status.ts';
 import { drillSummary } from '../plan/protection/drill/summary.ts';
+import { expectedSnapshots } from '../plan/protection/prediction/nights.ts';
 import { predictedProblems, predictions } from '../plan/protection/prediction/status.ts';
 import { originalProblems, recordProblems } from '../plan/protection/recovery/taskResults.ts';
 import { desiredFrom } from '../plan/spec/desired.ts';
@@ -140,7 +141,8 @@ function report(
   const was = knownStatus(before);
   const planned = withoutBackupSteps(decided as Plan);
   const plannerInput = { observed: observation, desired, state, now, all: views(state, observation) };
-  const predicted = predictions(plannerInput, object.results?.drills);
+  const predicted = predictions(plannerInput);
+  const nextSnapshots = expectedSnapshots(plannerInput);
   const warnings = [
     ...riskProblems('DataAtRisk', risksOf(object.metadata.annotations)),
     ...riskProblems('Placement', risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION)),
@@ -178,7 +180,13 @@ function report(
   return {
     status: {
       ...is,
-      ...(is.backup && predicted.length > 0 && { backup: { ...is.backup, predictions: predicted } }),
+      ...(is.backup && {
+        backup: {
+          ...is.backup,
+          ...(predicted.length > 0 && { predictions: predicted }),
+          ...(nextSnapshots.length > 0 && { nextSnapshots }),
+        },
+      }),
       ...completedChanges(desired, is, was, now),
       ...drillSummary(object.results),
     },

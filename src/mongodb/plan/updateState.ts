@@ -37,6 +37,8 @@ import { updateOperations } from './operations.ts';
 import { updatePatch } from './patches/update.ts';
 import { updateBackups } from './protection/backup/update.ts';
 import { trackCollectionRestores } from './protection/collectionRestore/progress.ts';
+import { timeSnapshots } from './protection/prediction/nights.ts';
+import { trackWrites } from './protection/prediction/writes.ts';
 import { trackProofs } from './protection/proof/progress.ts';
 import { trackKeptVolumes } from './protection/recovery/keptVolumes.ts';
 import { trackOwnData } from './protection/recovery/ownData.ts';
@@ -109,6 +111,8 @@ const UPDATES: readonly StateUpdate[] = [
   updateSeeding,
   trackRehearsals,
   trackProofs,
+  trackWrites,
+  timeSnapshots,
   updateScale,
   pruneRemoved,
   updatePatch,

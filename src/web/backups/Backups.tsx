@@ -5,7 +5,7 @@ import { navigate } from 'wouter/use-browser-location';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import { isProblem } from '../../model/display/summary.ts';
 import { expectedExpiries } from '../../mongodb/plan/preview/expiry.ts';
-import { desiredBackup } from '../../mongodb/plan/protection/backup/desired.ts';
+import { desiredBackup, isAutomatic } from '../../mongodb/plan/protection/backup/desired.ts';
 import { useAction } from '../api/action.ts';
 import { at, call, deleteObject, uniqueName, useRelated } from '../api/client.ts';
 import type { Backup, Restore, RestoreDrill } from '../api/types.ts';
@@ -82,6 +82,10 @@ export function Backups({ database }: DatabaseProps): ReactNode {
 
 function Summary({ database }: DatabaseProps): ReactNode {
   const { backup, drills, conditions } = database.status ?? {};
+  const nextBackups = [
+    ...(backup?.schedules ?? []).flatMap(({ name, next }) => (isAutomatic(name) ? [] : (next ?? []))),
+    ...(backup?.nextSnapshots ?? []).map(({ at }) => at),
+  ];
   const problem = conditions?.find((condition) => condition.type === 'BackupReady' && isProblem(condition));
   return (
     <>
@@ -108,7 +112,7 @@ function Summary({ database }: DatabaseProps): ReactNode {
           <Ago time={backup?.lastSuccessful?.restoreTo} otherwise="None" />
         </Stat>
         <Stat label="Next backup">
-          <Ago time={backup?.schedules.map(({ next }) => next).sort()[0]} otherwise="On request" />
+          <Ago time={nextBackups.sort()[0]} otherwise="On request" />
         </Stat>
         {backup?.archive ? (
           <Stat label="Oplog archived" tone={problem?.reason.startsWith('Archive') ? 'bad' : undefined}>

@@ -1,9 +1,15 @@
 /** The predicted restore time and monthly bytes of each storage, as bars on common scales. */
 import type { ReactNode } from 'react';
 import { formatBytes, formatDuration } from '../../base/units.ts';
-import { restoreMillisAt, restoreText, snapshotText } from '../../model/kinds/prediction.ts';
+import {
+  NOT_KNOWN_YET,
+  restoreMillisAt,
+  restoreText,
+  savingText,
+  snapshotText,
+} from '../../model/kinds/prediction.ts';
 import type { DatabaseProps } from '../database/rights.ts';
-import { Card } from '../ui/parts.tsx';
+import { Ago, Card } from '../ui/parts.tsx';
 
 const Bars = ({
   values,
@@ -38,6 +44,8 @@ export function Predictions({ database }: DatabaseProps): ReactNode {
       {predictions.map((prediction) => {
         const { storage, restore, monthly } = prediction;
         const oplogMillis = restoreMillisAt(prediction, now) - restore.snapshotMillis;
+        const saving = savingText(prediction);
+        const next = database.status?.backup?.nextSnapshots?.find((each) => each.storage === storage);
         return (
           <div key={storage} className="set">
             <div>
@@ -45,6 +53,11 @@ export function Predictions({ database }: DatabaseProps): ReactNode {
                 Storage <span className="muted">{storage}</span>
               </h3>
               <div className="muted small">Next snapshot: {snapshotText(prediction)}</div>
+              {next && (
+                <div className="muted small">
+                  Expected <Ago time={next.at} />, because {next.message}.
+                </div>
+              )}
             </div>
             <section className="prediction">
               <h3>Restore to now: {restoreText(prediction, now)}</h3>
@@ -67,10 +80,9 @@ export function Predictions({ database }: DatabaseProps): ReactNode {
                   format={formatBytes}
                 />
               ) : (
-                <div className="muted small">
-                  Known once snapshots are scheduled and the rate of writes is measured.
-                </div>
+                <div className="muted small">This is {NOT_KNOWN_YET}.</div>
               )}
+              {saving && <div className="muted small">{saving}</div>}
             </section>
           </div>
         );

@@ -145,7 +145,8 @@ export function Schedules({ database }: DatabaseProps): ReactNode {
         columns={{
           Name: ({ name }) => name,
           Runs: ({ cron }) => cronText(cron) ?? <code>{cron}</code>,
-          Method: ({ type }) => type,
+          Method: ({ name, type }) =>
+            isAutomatic(name) ? 'a snapshot if one is due, or else a proof' : type,
           Keep: ({ name, keep, storage, type }) =>
             isAutomatic(name)
               ? `For ${spec.backup?.copies?.find((copy) => copy.storage === storage)?.recoveryWindow ?? windowOf(spec)}`

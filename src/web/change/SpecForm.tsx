@@ -137,9 +137,15 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
         <>
           <TextInput
             label="Recovery window"
-            description="Any moment of this period can be restored, from encrypted snapshots and oplog. Snapshots are daily, unless you schedule them."
+            description="Any moment of this period can be restored, from encrypted snapshots and oplog. Belay takes a snapshot when it pays, unless you schedule them."
             placeholder={getsWindow ? DEFAULT_WINDOW : 'none'}
             {...bind(WINDOW_FIELD)}
+          />
+          <TextInput
+            label="Longest restore"
+            description="Belay takes snapshots as often as a restore within this time needs."
+            placeholder="such as 30m"
+            {...bind('spec.backup.maxRestoreTime')}
           />
           <ScheduleFields document={document} storages={storages.data ?? []} problems={problems} set={set} />
           <TextInput

@@ -241,7 +241,7 @@ test('the backups show the predicted restore time and the monthly bytes', { time
   await page.goto(`${SHOP}/backups`);
   const predictions = page.getByRole('region', { name: 'Predictions' });
   await sees(/^Restore to now: \d/, predictions);
-  await predictions.getByText('Uploaded').waitFor({ timeout: stack.patience });
+  await predictions.getByText(/not known yet/).waitFor({ timeout: stack.patience });
   expect(await inspect(page, 'predictions')).toEqual([]);
 });
 

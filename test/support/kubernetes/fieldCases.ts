@@ -58,6 +58,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^backup\.schedules$/, [{ name: 'daily', cron: '0 2 * * *' }]],
   [/^backup\.compression$/, 'zstd'],
   [/^backup\.maxWriteStall$/, '5s'],
+  [/^backup\.maxRestoreTime$/, '1h'],
   [/^backup\.maxUploadRate$/, '50Mi'],
   [/^backup\.(recoveryWindow|confirmRetention)$/, '14d'],
   [/^backup\.archiveInterval$/, '30s'],

@@ -122,7 +122,7 @@ export async function* savedEntries(
     if (start > covered) refuseDamage();
     if (start > covered)
       throw after(oplog.continuous ? RANGE_ENDS.SegmentLost : 'the saved oplog has a gap', OPLOG_MISSING);
-    reader.beforeDownload?.(size);
+    reader.beforeDownload?.(size, 'savedOplog');
     reader.progress('oplog', Math.min(done, total), total);
     try {
       for await (const entry of entries(cursor)) {

@@ -13,7 +13,13 @@ import { evidenceOf } from '../../../model/display/protection.ts';
 import { changeText, regressionCount } from '../../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import type { BucketProtection } from '../../../model/kinds/backupStorage.ts';
-import { monthlyText, type Prediction, restoreText, snapshotText } from '../../../model/kinds/prediction.ts';
+import {
+  monthlyText,
+  type Prediction,
+  restoreText,
+  savingText,
+  snapshotText,
+} from '../../../model/kinds/prediction.ts';
 import type { ProofSummary } from '../../../model/kinds/proof.ts';
 import type { ReadBackSummary } from '../../../model/kinds/readBack.ts';
 import {
@@ -26,6 +32,7 @@ import {
 import { storageAddress } from '../../../model/kinds/storageTypes.ts';
 import { usageText } from '../../../model/kinds/storageUsage.ts';
 import { rangeNote } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { isAutomatic } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { hasKind } from '../../core/connection/client.ts';
 import { age } from '../../core/output.ts';
 import { AGE, type Column, type ColumnsByKind, column, NAME, wide } from './columns.ts';
@@ -270,13 +277,19 @@ function proofText(proof: ProofSummary, status: Partial<MongoDBStatus>, now: Mil
 
 function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Millis): readonly Field[] {
   if (backup === undefined) return [];
-  const { lastSuccessful: last, restorable, schedules, archive } = backup;
+  const { lastSuccessful: last, restorable, schedules, archive, nextSnapshots = [] } = backup;
+  const declared = schedules.filter(({ name }) => nextSnapshots.length === 0 || !isAutomatic(name));
   const { lastProven: proven, lastFailed: failed } = drills;
   const withoutBackup = backup.proof?.state === 'Failed' ? 'none that is known to restore' : 'none';
   return [
     ['Last backup', last ? `${last.name}, data as of ${ago(last.restoreTo, now)}` : withoutBackup],
+    ['Proven until', last?.provenUntil && ago(last.provenUntil, now)],
     ['Backing up', backup.running],
-    ...schedules.map(
+    ...repeated(
+      'Next snapshot',
+      nextSnapshots.map(({ storage, at, message }) => `${moment(at)} on ${storage}, because ${message}`),
+    ),
+    ...declared.map(
       ({ name, next, skipped }): Field => [
         'Next backup',
         next && `${moment(next)} (${name}${skipped > 0 ? `, ${formatCount(skipped, 'run')} skipped` : ''})`,
@@ -320,11 +333,12 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
 }
 
 function predictionLines(prediction: Prediction, now: Millis): readonly string[] {
-  const monthly = monthlyText(prediction);
+  const saving = savingText(prediction);
   return [
     `next snapshot ${snapshotText(prediction)}`,
     `restore to now ${restoreText(prediction, now)}`,
-    ...(monthly ? [`each month ${monthly}`] : []),
+    `each month ${monthlyText(prediction)}`,
+    ...(saving ? [saving] : []),
   ].map((line) => `on ${prediction.storage}: ${line}`);
 }
 

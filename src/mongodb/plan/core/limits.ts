@@ -1,6 +1,6 @@
 /** The planner's limits and intervals. */
 import { waitingPeriod } from '../../../base/periods.ts';
-import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { type Bytes, GIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { DEFAULT_TIMING } from '../../../model/kinds/timing.ts';
 
 /** The delay before a permanently refused step is retried. */
@@ -31,3 +31,6 @@ export const BALANCER_PROPAGATION: Millis = 30 * SECOND;
  * routers may need the change to work again.
  */
 export const ROUTER_RETURN: Millis = MINUTE;
+
+/** Below this size of a snapshot's files, the additional starts of mongod outweigh the gain of seeding. */
+export const WORTH_SEEDING: Bytes = GIB;

@@ -4,6 +4,7 @@ import { HOUR, type Millis } from '../../../base/units.ts';
 import { parseDirectory } from '../../../protocol/backupDirectory.ts';
 import { nextCronRun } from '../core/windows.ts';
 import { snapshotsOf } from '../protection/backup/catalog/needs.ts';
+import { provenTimesOf } from '../protection/backup/catalog/proofs.ts';
 import { timeOf, timeText } from '../protection/backup/catalog/restorePoints.ts';
 import { expiryOf } from '../protection/backup/catalog/retention.ts';
 import { confirmingTimes, type Dated, withoutCovered } from '../protection/backup/catalog/window.ts';
@@ -80,14 +81,16 @@ function expiryRule(
       type === 'snapshot' ? times.filter((time) => time >= now) : [],
     ),
   ]);
+  const evidence = ascending([...bases, ...snapshots.flatMap(({ status }) => provenTimesOf(status))]);
   const confirming = confirmingTimes(
-    bases.map((time) => (time < now ? time : time + RUN_DELAY)),
+    evidence.map((time) => (time < now ? time : time + RUN_DELAY)),
     (window ?? NEVER) - 1,
   );
   // The window no longer needs a backup once it begins with a later base.
   const leftWindowAt = (time: Millis): Millis => {
-    const next = indexAfter(bases, time);
-    return Math.max((bases[next] ?? NEVER) + (window ?? NEVER), (confirming[next] ?? NEVER) - RUN_DELAY);
+    const next = bases[indexAfter(bases, time)] ?? NEVER;
+    const confirmedAt = confirming[indexAfter(evidence, next - 1)] ?? NEVER;
+    return Math.max(next + (window ?? NEVER), confirmedAt - RUN_DELAY);
   };
   // A range without an end keeps growing.
   const grown = snapshots.map(({ spec, status }) => ({

@@ -1,13 +1,14 @@
 /** Chooses between a snapshot and MongoDB's initial sync. The agent checks the rest against the primary's oplog. */
 
 import { err, ok, type Result } from '../../../base/result.ts';
-import { type Bytes, formatBytes, GIB } from '../../../base/units.ts';
+import { type Bytes, formatBytes } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
 import { conflictsWith } from '../../../model/mongodb/collation.ts';
 import { isAdoptionAt } from '../core/activity/adoption.ts';
 import { icuOf } from '../core/collation.ts';
 import { setMembers } from '../core/damage.ts';
 import { type MemberView, primaryOf } from '../core/interpret.ts';
+import { WORTH_SEEDING } from '../core/limits.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { memberOf } from '../core/state.ts';
 import { componentOf } from '../core/topology.ts';
@@ -21,9 +22,6 @@ import { mountObstacle } from '../protection/backup/mounts.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';
 import { filesBytesOf, sourceOf, startOf } from '../protection/restore/source.ts';
 import type { SyncMethod } from './types.ts';
-
-/** Below this, the additional starts of mongod outweigh the gain. */
-const WORTHWHILE: Bytes = GIB;
 
 /** The member whose files this one is meant to get rid of. */
 function suspectOf(state: State, { name, resync, replacement }: MemberState): string | null {
@@ -75,8 +73,8 @@ export function chooseMethod(input: PlannerInput, view: MemberView): SyncMethod 
   if (backup === undefined) return logical('the database has no usable snapshot');
   const bytes = usableBytes(input, view, backup);
   if (!bytes.ok) return logical(bytes.error);
-  if (initialSync === 'Auto' && bytes.value < WORTHWHILE)
-    return logical(`snapshot ${backup.name} is smaller than ${formatBytes(WORTHWHILE)}`);
+  if (initialSync === 'Auto' && bytes.value < WORTH_SEEDING)
+    return logical(`snapshot ${backup.name} is smaller than ${formatBytes(WORTH_SEEDING)}`);
   const reason = `spec.initialSync is ${initialSync}, and the restored files take ${formatBytes(bytes.value)}`;
   return { method: 'Snapshot', backup: backup.name, reason };
 }

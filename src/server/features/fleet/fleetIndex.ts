@@ -5,7 +5,7 @@ import { type FLEET_FILTER, type FleetPage, type FleetRow, RELATED_KINDS } from 
 import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { HEALTH_LEVELS, levelOf } from '../../../model/display/fleet.ts';
-import { protectionOf } from '../../../model/display/protection.ts';
+import { lastBackupTime, protectionOf } from '../../../model/display/protection.ts';
 import { summarize, withoutHostNotes } from '../../../model/display/summary.ts';
 import type { MongoDB } from '../../../model/index.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
@@ -122,7 +122,7 @@ function fleetRow(database: MongoDB): FleetRow {
     ...levelOf(database, summary),
     readyMembers: status?.readyMembers ?? 0,
     totalMembers: status?.totalMembers ?? 0,
-    lastBackup: status?.backup?.lastSuccessful?.restoreTo ?? null,
+    lastBackup: lastBackupTime(status ?? {}) ?? null,
     ...(!isWatched(database) && { protection: protectionOf(status) }),
   };
 }

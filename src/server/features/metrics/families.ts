@@ -2,6 +2,7 @@
 
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { HostReport } from '../../../channel/agents.ts';
+import { lastBackupTime } from '../../../model/display/protection.ts';
 import { isWritable } from '../../../model/kinds/health.ts';
 import { isBeforeCutover } from '../../../model/kinds/migration.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
@@ -119,8 +120,8 @@ export const RECOVERY_FAMILIES: readonly Family<DatabaseRow>[] = [
   },
   {
     name: 'belay_backup_last_success_timestamp_seconds',
-    help: 'Time of the data in the newest restorable backup',
-    value: ({ status }) => timestamp(status.backup?.lastSuccessful?.restoreTo),
+    help: 'Time of the data in the newest restorable backup, or until which a proof has replayed its oplog',
+    value: ({ status }) => timestamp(lastBackupTime(status)),
   },
   {
     name: 'belay_backup_recovery_window_seconds',

@@ -164,7 +164,8 @@ const backupOverdue: Check = (database) => {
       );
       return {
         name,
-        due: Math.max(due, earliest),
+        // A run of an automatic schedule may prove the oplog in place of a snapshot.
+        due: Math.max(due, earliest, own?.provenUntil === undefined ? 0 : runAfter(cron, own.provenUntil)),
         good: own?.since === undefined ? last : own.lastSuccessful,
       };
     })

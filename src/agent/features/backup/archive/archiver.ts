@@ -503,6 +503,7 @@ export class Archiver {
       ...(mergeError !== undefined && { mergeError }),
       ...this.#problem,
       ...(this.#meter.rate && { writeRate: this.#meter.rate }),
+      ...(this.#meter.written && { written: this.#meter.written }),
     };
     if (this.#work.signal.aborted || equalValues(facts, this.facts)) return;
     this.facts = facts;

@@ -124,7 +124,9 @@ async function copy(
     if (!(await uploading)) return;
     const { entries, oplogBytes } = draft;
     uploading = writer.add(files, draft).then((segment) => {
-      meter?.add(timeOf(segment.end.ts) - timeOf(segment.start.ts), {
+      meter?.add({
+        since: timeOf(segment.start.ts),
+        until: timeOf(segment.end.ts),
         entries,
         oplogBytes,
         storedBytes: segment.size,

@@ -1,6 +1,6 @@
-/** Measures how fast a replica set writes, from the segments that this member uploads. */
+/** Measures how much and how fast a replica set writes, from the segments that this member uploads. */
 import { DAY, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import type { WriteRate } from '../../../../protocol/archive.ts';
+import type { WriteCount, WriteRate, Writes } from '../../../../protocol/archive.ts';
 
 const SHORTEST_SPAN: Millis = MINUTE;
 /** Each new rate causes a plan and a write of the status, so smaller changes are not reported. */
@@ -10,10 +10,21 @@ const FIELDS = ['entries', 'oplogBytes', 'storedBytes'] as const;
 export class WriteRateMeter {
   /** Undefined until a minute of oplog is uploaded. */
   rate: WriteRate | undefined;
+  /** Begins again when a segment does not follow the previous one, so it describes one unbroken span. */
+  written: WriteCount | undefined;
   readonly #totals = { span: 0, entries: 0, oplogBytes: 0, storedBytes: 0 };
 
-  /** `span` is by the oplog's timestamps, so a backlog does not count as a burst. Writes fade with their age in days. */
-  add(span: Millis, amounts: WriteRate): void {
+  /** The times are the oplog's, so a backlog does not count as a burst. */
+  add(segment: WriteCount): void {
+    const earlier = this.written?.until === segment.since ? this.written : undefined;
+    const written = { ...segment, since: earlier?.since ?? segment.since };
+    for (const field of FIELDS) written[field] += earlier?.[field] ?? 0;
+    this.written = written;
+    this.#updateRate(segment.until - segment.since, segment);
+  }
+
+  /** Writes fade with their age in days. */
+  #updateRate(span: Millis, amounts: Writes): void {
     const totals = this.#totals;
     const weight = Math.exp(-span / DAY);
     totals.span = weight * totals.span + span;

@@ -4,6 +4,7 @@ import { join, relative } from 'node:path';
 import { type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../../../backup/oplog/cursor.ts';
 import { isKeyDatabase, METADATA_FILES } from '../../../../backup/replay/neededData.ts';
+import type { Millis } from '../../../../base/units.ts';
 import { readEntries } from '../../../../collections/oplog/live.ts';
 import type { RawDocument } from '../../../../collections/rawDocument.ts';
 import { oplogEdge } from '../../../../driver/oplog.ts';
@@ -31,6 +32,8 @@ export interface Survey {
   readonly changes: CatalogHistory;
   /** The collections that entries in the oplog's file create. No filter can leave those entries out. */
   readonly createdInFile: readonly string[];
+  /** How long it took to read the saved oplog until the target. */
+  readonly readMillis: Millis;
 }
 
 /** The files that are needed besides the collections. The journal has only writes to `local`, so only the oplog's file needs it. */
@@ -103,6 +106,7 @@ export async function survey(context: RecoveryContext, snapshot: Snapshot): Prom
   }).catch((error: unknown) => Promise.reject(blameMissingFiles(error)));
   const inSnapshot = new Set(catalog.map(({ uuid }) => uuid));
   const createdInFile = [...changes.names.keys()].filter((uuid) => !inSnapshot.has(uuid));
+  const startedAt = performance.now();
   await follow(context, changes, later);
-  return { catalog, changes, createdInFile };
+  return { catalog, changes, createdInFile, readMillis: Math.round(performance.now() - startedAt) };
 }

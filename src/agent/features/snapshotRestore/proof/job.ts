@@ -7,7 +7,7 @@ import { MongoServerError } from 'mongodb';
 import { WrongKey } from '../../../../backup/archive/keys.ts';
 import { isKeyDatabase, METADATA_FILES, WantedNamespaces } from '../../../../backup/replay/neededData.ts';
 import { attempt } from '../../../../base/attempt.ts';
-import { type Bytes, formatBytes } from '../../../../base/units.ts';
+import { type Bytes, formatBytes, formatMoment, type Millis } from '../../../../base/units.ts';
 import { publicNamespace } from '../../../../collections/collectionKind.ts';
 import { liveCollections } from '../../../../collections/liveCatalog.ts';
 import type { ProofVerdict } from '../../../../model/kinds/proof.ts';
@@ -22,14 +22,19 @@ import { readSavedOplog, startInEachMode, type Target, withRecoveredFiles } from
 import { type Contents, inspect, NeedsMoreFiles, restoreFiles, sizeOf } from '../snapshotFiles.ts';
 import { chooseCollections, readBack } from './selection.ts';
 
-type Finding = Omit<ProofVerdict, 'downloadedBytes'>;
+type Finding = Omit<ProofVerdict, 'downloadedBytes' | 'wholeOplog'>;
 
-interface Run {
+interface Meter {
+  /** What may still be downloaded. */
+  readonly remaining: () => Bytes;
+  /** Gets the duration of a pass that has read all saved oplog until the job's time. */
+  readonly readOplog: (millis: Millis) => void;
+}
+
+interface Run extends Meter {
   readonly context: RecoveryContext;
   readonly job: ProofJob;
   readonly contents: Contents;
-  /** What may still be downloaded. */
-  readonly remaining: () => Bytes;
 }
 
 const isContinued = ({ source }: Target): boolean => source.continued !== undefined;
@@ -59,11 +64,13 @@ const errorOf = (work: Promise<unknown>): Promise<unknown> =>
   );
 
 /** Returns what it has read back, in words. */
-function restorePart({ context, job, contents, remaining }: Run, target: Target): Promise<string> {
+function restorePart({ context, job, contents, remaining, readOplog }: Run, target: Target): Promise<string> {
   let namespaces: readonly string[] = [];
+  const seed = job.wholeOplog ? `${job.source.snapshot}/${job.time}` : job.source.snapshot;
   const select = (surveyed: Survey): WantedNamespaces => {
+    if (target.time !== undefined) readOplog(surveyed.readMillis);
     // Half of the remaining download is left for the server's own files, and for the oplog.
-    namespaces = chooseCollections(surveyed, contents, job.source.snapshot, remaining() / 2);
+    namespaces = chooseCollections(surveyed, contents, seed, remaining() / 2);
     return new WantedNamespaces(namespaces);
   };
   return withPartOfFiles(context, target, contents, select, (client) => readBack(client, namespaces));
@@ -99,7 +106,8 @@ async function blame(run: Run, restore: typeof restorePart, error: unknown): Pro
 
 function proven({ job }: Run, restored: string, read: string): Finding {
   const across = isContinued(job) ? ' across a restore' : '';
-  const replay = readsOplog(job) ? `, replayed the oplog after it${across},` : '';
+  const oplog = job.wholeOplog ? `all oplog until ${formatMoment(job.time ?? 0)}` : 'the oplog after it';
+  const replay = readsOplog(job) ? `, replayed ${oplog}${across},` : '';
   return { state: 'Proven', message: `restored ${restored}${replay} and ${read}` };
 }
 
@@ -134,14 +142,14 @@ async function proveAfter(run: Run, error: unknown): Promise<Finding> {
     : proveWithoutRestore(run, error);
 }
 
-async function prove(context: RecoveryContext, job: ProofJob, remaining: Run['remaining']): Promise<Finding> {
+async function prove(context: RecoveryContext, job: ProofJob, meter: Meter): Promise<Finding> {
   let contents: Contents;
   try {
     contents = await inspect(context, job.source);
   } catch (error) {
     return failure(isDamage(error) ? 'Damage' : 'Setup', error);
   }
-  const run = { context, job, contents, remaining };
+  const run = { context, job, contents, ...meter };
   try {
     // The metadata files are read up to three times. They grow with the number of collections, but are stored highly compressed.
     context.beforeDownload?.(sizeOf(contents, METADATA_FILES));
@@ -153,16 +161,21 @@ async function prove(context: RecoveryContext, job: ProofJob, remaining: Run['re
 
 export async function proveSnapshot(context: RecoveryContext, job: ProofJob): Promise<ProofVerdict> {
   let downloadedBytes = 0;
+  const wholeOplog: { downloadedBytes: Bytes; readMillis?: Millis } = { downloadedBytes: 0 };
   const remaining = (): Bytes => job.maxBytes - downloadedBytes;
-  const beforeDownload = (bytes: Bytes): void => {
-    if (bytes > remaining())
+  const beforeDownload: RecoveryContext['beforeDownload'] = (bytes, content) => {
+    if (job.wholeOplog && content === 'savedOplog') wholeOplog.downloadedBytes += bytes;
+    else if (bytes <= remaining()) downloadedBytes += bytes;
+    else
       throw new NeedsMoreFiles(
         `a restore needs more than the ${formatBytes(job.maxBytes)} of spec.backup.proof.maxDownload`,
       );
-    downloadedBytes += bytes;
   };
-  const finding = await prove({ ...context, beforeDownload }, job, remaining);
+  const readOplog = (millis: Millis): void => {
+    wholeOplog.readMillis = millis;
+  };
+  const finding = await prove({ ...context, beforeDownload }, job, { remaining, readOplog });
   // An aborted job kills its processes, which says nothing about the snapshot.
   context.signal.throwIfAborted();
-  return { ...finding, downloadedBytes };
+  return { ...finding, downloadedBytes, ...(job.wholeOplog && { wholeOplog }) };
 }

@@ -27,13 +27,13 @@ function isApplicationCollection(namespace: string): boolean {
 
 /**
  * Returns a small collection, if possible one with documents, and one that the replay writes to. The choice follows from the
- * snapshot's id, so it varies over time, and a repeated proof meets the same fault.
+ * `seed`, so it varies over time, and a repeated proof meets the same fault.
  * `available` is the download that the collections may take.
  */
 export function chooseCollections(
   { catalog, changes }: Pick<Survey, 'catalog' | 'changes'>,
   contents: Contents,
-  snapshotId: string,
+  seed: string,
   available: Bytes,
 ): readonly string[] {
   const filesByUuid = new Map(catalog.map(({ uuid, files }) => [uuid, files]));
@@ -50,7 +50,7 @@ export function chooseCollections(
         size,
         isEmpty,
         isWritten: replayedBytes > 0,
-        rank: hash(`${namespace}/${snapshotId}`),
+        rank: hash(`${namespace}/${seed}`),
       };
     })
     .filter(({ namespace }) => isApplicationCollection(namespace))

@@ -151,6 +151,7 @@ export async function observeBackups(
       backups,
       storages,
       sourceAccess: restored ? await deps.storages.s3Access(restored) : undefined,
+      drills: object.results?.drills,
       isSteady: deps.archiveEnds.isSteady(object.metadata.uid),
       removedMembers: removedMembersOf(agents, state),
       replacedAt: replacedAt(informer, restoreObjects, state),

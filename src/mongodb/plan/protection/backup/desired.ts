@@ -18,7 +18,7 @@ export const keepsBackups = (
   ...(annotations[AWAIT_ARCHIVE_ANNOTATION] !== undefined && { awaitsArchive: true }),
 });
 
-/** The snapshots of a recovery window, if no schedule takes any. No user's schedule can begin with "@". */
+/** The schedule whose runs take a snapshot only if one is due, and else prove the oplog. No user's schedule can begin with "@". */
 export const DAILY_SCHEDULE = '@daily';
 
 /** The name of an automatic schedule on a copy, or on the main storage. */
@@ -37,14 +37,19 @@ export function proofPolicyOn(
   return { ...proof, ...(readBackPeriod && { readBackPeriod }) };
 }
 
-/** Empty if a schedule takes snapshots to that storage. The names spread the snapshots over the first six hours of the day. */
+/**
+ * Empty if a schedule takes snapshots to that storage, unless `maxRestoreTime` may need more. The names spread the runs over
+ * the first six hours of the day.
+ */
 function dailySnapshot(
-  { storage: main, schedules = [] }: BackupPolicy,
+  { storage: main, schedules = [], maxRestoreTime }: BackupPolicy,
   database: string,
   copy?: string,
 ): DesiredBackup['schedules'] {
-  if (schedules.some(({ type, storage = main }) => type === 'snapshot' && storage === (copy ?? main)))
-    return [];
+  const isScheduled = schedules.some(
+    ({ type, storage = main }) => type === 'snapshot' && storage === (copy ?? main),
+  );
+  if (isScheduled && (copy !== undefined || maxRestoreTime === undefined)) return [];
   const minutes = hash(database + (copy ?? '')) % 360;
   const cron = `${minutes % 60} ${Math.floor(minutes / 60)} * * *`;
   const name = scheduleOn(DAILY_SCHEDULE, copy);

@@ -6,8 +6,9 @@ import { perObject } from '../../../../base/memo.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ProblemDraft } from '../../core/problems.ts';
 import type { State } from '../../core/types.ts';
+import { DAILY_SCHEDULE, scheduleOn } from './desired.ts';
 import { backupState, withBackup } from './state.ts';
-import type { BackupRequest, BaseRecords, DesiredBackup } from './types.ts';
+import type { BackupRequest, BaseRecords, DesiredBackup, ScheduleState } from './types.ts';
 
 /** The planner's input as it would be if this storage were the main one, and the other destinations did not exist. */
 export interface Destination extends PlannerInput {
@@ -68,6 +69,10 @@ export function destinationFor(input: PlannerInput, storage: string | undefined)
   const [main, ...copies] = destinationsOf(input);
   return copies.find(({ copy }) => copy === storage) ?? main;
 }
+
+/** The state of the schedule that times a destination's snapshots; undefined if only the user's schedules do. */
+export const automaticScheduleOf = ({ state, copy }: Destination): ScheduleState | undefined =>
+  backupState(state).schedules.find(({ name }) => name === scheduleOn(DAILY_SCHEDULE, copy));
 
 function destinationOf(input: PlannerInput, policy: DesiredBackup, copy: string | undefined): Destination {
   const { desired, observed, state } = input;

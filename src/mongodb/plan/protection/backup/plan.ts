@@ -78,6 +78,11 @@ export function planBackups(input: QueueInput, others: Plan): Plan {
 /** While only heartbeats arrive, retention is checked this many times in each recovery window. */
 const CHECKS_PER_WINDOW = 100;
 
+/** Whether a heartbeat can make work due: a proof that awaits the archive, or a snapshot for `maxRestoreTime`. */
+const followsWrites = ({ desired, state }: PlannerInput): boolean =>
+  desired.backup?.maxRestoreTime !== undefined ||
+  backupState(state).schedules.some(({ provingSince }) => provingSince !== undefined);
+
 /** When the passing of time can next change the plan. */
 function nextChecks(input: PlannerInput): readonly Millis[] {
   const { now, desired, observed } = input;
@@ -88,6 +93,7 @@ function nextChecks(input: PlannerInput): readonly Millis[] {
     return destinations.map(lateAt).map((time) => (time > now ? time : routine));
   return [
     ...backupsOf(input).map(expiryOf),
+    ...(followsWrites(input) ? [routine] : []),
     ...destinations.flatMap((each) => {
       const { window = 0, interval = 0 } = each.desired.backup?.continuous ?? {};
       return [nextRenewal(each), now + Math.max(interval, window / CHECKS_PER_WINDOW)];

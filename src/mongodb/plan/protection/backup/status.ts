@@ -20,12 +20,13 @@ import {
   isSnapshot,
   isUnfinished,
   lastGoodRun,
+  newestSnapshot,
   startingPoints,
   storageObstacle,
   storageOf,
 } from './catalog/backups.ts';
 import { backupEncryptionWarnings } from './catalog/problems.ts';
-import { proofWarnings, unrestorable } from './catalog/proofs.ts';
+import { proofWarnings, provenUntil, unrestorable } from './catalog/proofs.ts';
 import {
   continuesRestore,
   lostRanges,
@@ -43,6 +44,7 @@ import {
   withRange,
 } from './catalog/restorePoints.ts';
 import { suspectWarnings } from './catalog/suspects.ts';
+import { DAILY_SCHEDULE, scheduleOn } from './desired.ts';
 import { copiesOf, type Destination, destinationsOf, withoutGivenUp } from './destinations.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { oplogMethod } from './methods.ts';
@@ -188,12 +190,14 @@ export function backupSummary(
       }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
         const lastSuccessful = lastGoodRun(input, name)?.status.restoreTo;
+        const proven = provenByRuns(input, name);
         return {
           name,
           next: timeText(next),
           skipped,
           ...(since && { since: timeText(since) }),
           ...(lastSuccessful && { lastSuccessful }),
+          ...(proven && { provenUntil: proven }),
         };
       }),
     },
@@ -207,9 +211,23 @@ function usableBackups(input: PlannerInput): readonly BackupRequest[] {
 
 function lastSuccessfulOf(usable: readonly BackupRequest[]): Pick<BackupSummary, 'lastSuccessful'> {
   const last = usable.at(-1);
-  return last?.status.restoreTo
-    ? { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }
-    : {};
+  if (!last?.status.restoreTo) return {};
+  const proven = Math.max(...usable.map(({ status }) => provenUntil(status)));
+  const { restoreTo } = last.status;
+  return {
+    lastSuccessful: {
+      name: last.name,
+      restoreTo,
+      ...(proven > timeOf(restoreTo) && { provenUntil: timeText(proven) }),
+    },
+  };
+}
+
+/** For the automatic schedule of a destination: how far its newest snapshot, or a proof in place of a later one, reaches. */
+function provenByRuns(input: PlannerInput, schedule: string): string | undefined {
+  const destination = destinationsOf(input).find(({ copy }) => scheduleOn(DAILY_SCHEDULE, copy) === schedule);
+  const newest = destination && newestSnapshot(destination);
+  return newest && timeText(provenUntil(newest.status));
 }
 
 const archiveOf = (input: Destination): ArchiveSummary =>

@@ -4,7 +4,8 @@ import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/index.ts';
 import type { StoredName } from '../../../../model/kinds/backup.ts';
 import type { FailingHost } from '../../../../model/kinds/backupStorage.ts';
-import type { ArchiveFacts, ArchiveFields } from '../../../../protocol/archive.ts';
+import type { DrillSummary } from '../../../../model/kinds/drill.ts';
+import type { ArchiveFacts, ArchiveFields, WriteCount, Writes } from '../../../../protocol/archive.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
 import type { OplogSpan } from '../../../../protocol/continuation.ts';
 import type { LastRestore } from '../../../../protocol/dataDirectory.ts';
@@ -33,6 +34,7 @@ export interface DesiredBackup
     | 'snapshotMethod'
     | 'maxWriteStall'
     | 'maxUploadRate'
+    | 'maxRestoreTime'
     | 'replacePbmConfig'
     | 'proof'
     | 'snapshotMemberTags'
@@ -184,6 +186,8 @@ export interface ObservedBackups {
   readonly replacedAt?: Millis;
   /** While a clone awaits its data: changes with the storage of its source, with that storage's Secrets, and with its checks' results. */
   readonly sourceRevision?: string;
+  /** The results of the drills, which show how fast a restore is. */
+  readonly drills?: DrillSummary | undefined;
   /** Heartbeats cause no plan, and their absence does. */
   readonly isSteady?: boolean;
   /** The CAs of all storages that the database reads or writes. */
@@ -279,6 +283,25 @@ export interface ScheduleState {
   readonly skipped: number;
   /** When the schedule got this `cron`. */
   readonly since?: Millis;
+  /** When it last created a Backup. */
+  readonly ranAt?: Millis;
+  /** The run at this time has taken no snapshot, and awaits a proof of the oplog until then. */
+  readonly provingSince?: Millis | undefined;
+}
+
+/** The totals of a replica set's writes at one time. */
+export interface WriteSample extends Writes {
+  readonly at: Millis;
+}
+
+/** How much a replica set has written, by the counts of its archivers. */
+export interface WriteLog {
+  /** The start of its first day. */
+  readonly origin: Millis;
+  /** The last count that was added. */
+  readonly count: WriteCount;
+  /** Oldest first. */
+  readonly samples: readonly WriteSample[];
 }
 
 /** Tracks the backup that the saved oplog continues from. */
@@ -397,6 +420,8 @@ export interface BackupState extends PbmState, BaseRecords {
   /** The members of the snapshot that ended last. */
   readonly lastLocked?: readonly string[];
   readonly schedules: readonly ScheduleState[];
+  /** By the name of the replica set. */
+  readonly writes?: Readonly<Record<string, WriteLog>> | undefined;
   /** By the storages of `spec.backup.copies`. */
   readonly copies?: Readonly<Record<string, BaseRecords>>;
   /** The last restore that a successful backup has followed. */

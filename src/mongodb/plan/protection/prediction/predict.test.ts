@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { DAY, GIB, HOUR, MINUTE } from '../../../../base/units.ts';
-import { restoreMillisAt } from '../../../../model/kinds/prediction.ts';
-import { type Measurements, type Policy, predict } from './predict.ts';
+import { restoreMillisAt, savingText } from '../../../../model/kinds/prediction.ts';
+import { type MeasuredSnapshot, type Measurements, type Policy, predict } from './predict.ts';
 
 const GB = 1e9;
 const snapshot = (minutes: number, gigabytes = 100, added = 5) => ({
@@ -12,15 +12,23 @@ const snapshot = (minutes: number, gigabytes = 100, added = 5) => ({
   addedBytes: added * GB,
   downloadedBytes: 0,
 });
+/** The last one is taken at the time 0. */
+const every = (days: number, ...snapshots: readonly MeasuredSnapshot[]): readonly MeasuredSnapshot[] =>
+  snapshots.map((each, index) => ({ ...each, takenAt: (index + 1 - snapshots.length) * days * DAY }));
+const writesOf = (hours: number) => [
+  { entries: 500 * 3600 * hours, oplogBytes: 36e7 * hours, storedBytes: (GB * hours) / 24 },
+];
 const MEASURED: Measurements = {
   storage: 'main',
-  snapshots: [snapshot(100, 100, 80), snapshot(10)],
+  snapshots: every(1, snapshot(100, 100, 80), snapshot(10)),
   drill: undefined,
-  writeRates: [{ entries: 500, oplogBytes: 1e5, storedBytes: GB / 86_400 }],
+  later: undefined,
+  usualDay: writesOf(24),
 };
 const DAILY: Policy = {
   snapshotsPerMonth: 30,
-  keptSnapshots: 15,
+  keptBySchedules: 1,
+  provesNights: false,
   window: 14 * DAY,
   drillsPerMonth: 0,
   readBackPeriod: 0,
@@ -35,7 +43,7 @@ test('the next snapshot is like the recent ones at the current size, and not lik
 });
 
 test('a restore like that of the last drill takes as long, and a later time takes longer', () => {
-  const drill = { millis: 2 * HOUR, restoredBytes: 100 * GB, replayedMillis: 4 * HOUR };
+  const drill = { millis: 2 * HOUR, restoredBytes: 100 * GB, replayed: writesOf(4) };
   const prediction = predict({ ...MEASURED, drill }, DAILY)!;
   expect(prediction.restore.measuredBy).toBe('Drill');
   expect(restoreMillisAt(prediction, 4 * HOUR) / HOUR).toBeCloseTo(2, 1);
@@ -69,7 +77,7 @@ test.each([
 });
 
 test('a snapshot that uploads its files several times keeps them once', () => {
-  const measured = { ...MEASURED, snapshots: [snapshot(10, 100, 300)], writeRates: [] };
+  const measured = { ...MEASURED, snapshots: every(1, snapshot(10), snapshot(10, 100, 300)), usualDay: [] };
   expect(predict(measured, DAILY)?.monthly).toMatchObject({
     storedBytes: 1500 * GB,
     uploadedBytes: 9000 * GB,
@@ -77,10 +85,36 @@ test('a snapshot that uploads its files several times keeps them once', () => {
 });
 
 test('snapshots that outlast the window keep no oplog', () => {
-  const measured = { ...MEASURED, snapshots: [snapshot(10, 5, 0)] };
-  expect(predict(measured, { ...DAILY, keptSnapshots: 365 })?.monthly?.storedBytes).toBe(20 * GB);
+  const measured = { ...MEASURED, snapshots: every(1, snapshot(10, 5, 0), snapshot(10, 5, 0)) };
+  expect(predict(measured, { ...DAILY, keptBySchedules: 365 })?.monthly?.storedBytes).toBe(20 * GB);
 });
 
-test('the bytes are unknown until the writes are measured', () => {
-  expect(predict({ ...MEASURED, writeRates: undefined }, DAILY)).not.toHaveProperty('monthly');
+test.each<[string, Partial<Measurements>]>([
+  ['the usual writes are not known', { usualDay: undefined }],
+  ['there is only a first snapshot', { snapshots: [snapshot(10)] }],
+  [
+    'the second snapshot has followed a load',
+    { snapshots: every(1, snapshot(1, 1, 1), snapshot(10, 100, 70)) },
+  ],
+  ['the snapshots are minutes apart', { snapshots: every(0.01, snapshot(10), snapshot(10)) }],
+])('the bytes are unknown if %s', (_, change) => {
+  expect(predict({ ...MEASURED, ...change }, DAILY)).not.toHaveProperty('monthly');
+});
+
+test('a burst since the snapshot counts once in the time of a restore', () => {
+  const later = { until: MINUTE, writes: writesOf(10) };
+  const prediction = predict({ ...MEASURED, later, usualDay: undefined }, DAILY)!;
+  const added = (time: number): number =>
+    restoreMillisAt(prediction, time) - prediction.restore.snapshotMillis;
+  expect([added(MINUTE), added(DAY)]).toEqual([HOUR, HOUR]);
+});
+
+test('weekly snapshots save much of scattered updates, and little of inserts', () => {
+  const weekly = { ...DAILY, snapshotsPerMonth: 30 / 7, provesNights: true };
+  const predicted = (days: number, added: number) =>
+    predict({ ...MEASURED, snapshots: every(days, snapshot(10), snapshot(10, 100, added)) }, weekly)!;
+  expect(savingText(predicted(1, 63))).toMatch(/^7\d % less stored, 8\d % less uploaded and \d+ % more/);
+  const { monthly, nightly } = predicted(7, 7);
+  expect(monthly!.uploadedBytes / nightly!.uploadedBytes).toBeGreaterThan(0.9);
+  expect(predict(MEASURED, DAILY)).not.toHaveProperty('nightly');
 });

@@ -1,10 +1,11 @@
 /** Predicts the times and the bytes of one storage's backups from what the database has measured. */
 import { type Bytes, DAY, HOUR, MIB, type Millis, SECOND } from '../../../../base/units.ts';
 import type { Prediction } from '../../../../model/kinds/prediction.ts';
-import type { WriteRate } from '../../../../protocol/archive.ts';
+import type { Writes } from '../../../../protocol/archive.ts';
 import { timeText } from '../backup/catalog/restorePoints.ts';
 
-export const MONTH: Millis = 30 * DAY;
+const NIGHTS = 30;
+export const MONTH: Millis = NIGHTS * DAY;
 const RECENT_SNAPSHOTS = 3;
 
 /** The following figures shape the estimate of a restore, and a drill then sets its scale. */
@@ -17,6 +18,13 @@ const LARGE_UPLOAD: Bytes = 64 * MIB;
 const RESTORE_SHARE = 0.5;
 /** The assumed rate of a replay: between that of scattered updates from the disk and that of cached ones. */
 const REPLAYED_PER_SECOND = 5000;
+/** The same in bytes, for large documents and for entries that hold a batch of writes. */
+const REPLAYED_BYTES_PER_SECOND: Bytes = 10 * MIB;
+
+/** A snapshot whose data has grown by more than this factor includes a load, and says nothing about a usual day. */
+const USUAL_GROWTH = 1.5;
+/** The change of an interval is derived only from snapshots that are at least this share of it apart. */
+const SHORTEST_SHARE = 1 / 8;
 
 interface Upload {
   readonly bytes: Bytes;
@@ -38,8 +46,8 @@ export interface MeasuredSnapshot {
 export interface MeasuredRestore {
   readonly millis: Millis;
   readonly restoredBytes: Bytes;
-  /** The span of oplog that was replayed, from the snapshot to the restored time. */
-  readonly replayedMillis: Millis;
+  /** The replayed writes of each replica set. */
+  readonly replayed: readonly Writes[];
 }
 
 export interface Measurements {
@@ -47,13 +55,18 @@ export interface Measurements {
   /** The measured snapshots, oldest first. */
   readonly snapshots: readonly MeasuredSnapshot[];
   readonly drill: MeasuredRestore | undefined;
-  /** The write rate of each replica set. Empty without an archive, and undefined if it is not measured yet. */
-  readonly writeRates: readonly WriteRate[] | undefined;
+  /** The writes of each replica set since the newest snapshot. Undefined if they are not counted. */
+  readonly later: { readonly until: Millis; readonly writes: readonly Writes[] } | undefined;
+  /** The writes of each replica set in a usual day. Empty without an archive, and undefined if they are not known yet. */
+  readonly usualDay: readonly Writes[] | undefined;
 }
 
 export interface Policy {
   readonly snapshotsPerMonth: number;
-  readonly keptSnapshots: number;
+  /** The number of snapshots that the schedules keep, whatever the window needs. */
+  readonly keptBySchedules: number;
+  /** Belay times the snapshots, and proves the oplog in the other nights. */
+  readonly provesNights: boolean;
   /** The recovery window; 0 without one. */
   readonly window: Millis;
   readonly drillsPerMonth: number;
@@ -69,25 +82,37 @@ const median = (values: readonly number[]): number =>
 
 const rounded = (value: number): number => Math.round(Number(value.toPrecision(2)));
 
+/** The median of a figure of these snapshots, each scaled to the size of the newest. */
+function atCurrentSize<T extends MeasuredSnapshot>(
+  { snapshots }: Measurements,
+  among: readonly T[],
+  figureOf: (snapshot: T) => number,
+): number {
+  const size = snapshots.at(-1)?.restoredBytes ?? 0;
+  return median(
+    among.slice(-RECENT_SNAPSHOTS).map((each) => (figureOf(each) * size) / Math.max(1, each.restoredBytes)),
+  );
+}
+
+export const nextSnapshotMillis = (measured: Measurements): Millis =>
+  atCurrentSize(measured, measured.snapshots, ({ millis }) => millis);
+
 /** Predicts one storage's times and bytes. Null before the first snapshot. */
 export function predict(measured: Measurements, policy: Policy): Prediction | null {
-  const { storage, snapshots, writeRates } = measured;
+  const { storage, snapshots } = measured;
   const last = snapshots.at(-1);
   if (last === undefined) return null;
-  const atCurrentSize = (field: 'millis' | 'holdMillis' | 'addedBytes'): number =>
-    median(
-      snapshots
-        .slice(-RECENT_SNAPSHOTS)
-        .map((each) => (each[field] * last.restoredBytes) / Math.max(1, each.restoredBytes)),
-    );
-  const snapshotMillis = atCurrentSize('millis');
-  const isRegular = writeRates !== undefined && policy.snapshotsPerMonth > 0;
+  const monthly = predictBytes(measured, last, policy);
+  const skipsNights = policy.provesNights && policy.snapshotsPerMonth < NIGHTS;
+  const nightly =
+    monthly && skipsNights && predictBytes(measured, last, { ...policy, snapshotsPerMonth: NIGHTS });
   return {
     storage,
-    snapshotMillis: rounded(snapshotMillis),
-    holdMillis: rounded(atCurrentSize('holdMillis')),
-    restore: predictRestore(measured, last, snapshotMillis),
-    ...(isRegular && { monthly: predictBytes(policy, last, atCurrentSize('addedBytes'), writeRates) }),
+    snapshotMillis: rounded(nextSnapshotMillis(measured)),
+    holdMillis: rounded(atCurrentSize(measured, snapshots, ({ holdMillis }) => holdMillis)),
+    restore: predictRestore(measured, last),
+    ...(monthly && { monthly }),
+    ...(nightly && { nightly }),
   };
 }
 
@@ -101,48 +126,83 @@ function millisPerByte(snapshots: readonly MeasuredSnapshot[]): number | null {
   return uploads.length === 0 ? null : Math.min(...uploads.map(({ bytes, millis }) => millis / bytes));
 }
 
-function predictRestore(
-  { snapshots, drill, writeRates = [] }: Measurements,
-  last: MeasuredSnapshot,
-  snapshotMillis: Millis,
-): Prediction['restore'] {
+/** The two parts of a restore's duration. */
+interface RestoreModel {
+  /** For the newest snapshot, without a replay. */
+  readonly filesMillis: Millis;
+  /** For these writes of each replica set. */
+  readonly replayMillis: (writes: readonly Writes[]) => Millis;
+}
+
+export function restoreModel(measured: Measurements): RestoreModel {
+  const { snapshots, drill } = measured;
+  const size = snapshots.at(-1)?.restoredBytes ?? 0;
   const link = millisPerByte(snapshots);
   const perByte =
     link === null
-      ? (RESTORE_SHARE * snapshotMillis) / Math.max(1, last.restoredBytes)
+      ? (RESTORE_SHARE * nextSnapshotMillis(measured)) / Math.max(1, size)
       : COMPRESSED_SHARE * link;
   const filesMillis = (bytes: Bytes): Millis => RESTORE_OVERHEAD + perByte * bytes;
+  const millisOfSet = ({ entries, oplogBytes }: Writes): Millis =>
+    SECOND * Math.max(entries / REPLAYED_PER_SECOND, oplogBytes / REPLAYED_BYTES_PER_SECOND);
   // The shards replay at the same time.
-  const replayShare = Math.max(0, ...writeRates.map(({ entries }) => entries)) / REPLAYED_PER_SECOND;
-  const scale = drill
-    ? drill.millis / (filesMillis(drill.restoredBytes) + replayShare * drill.replayedMillis)
-    : 1;
+  const replayMillis = (writes: readonly Writes[]): Millis => Math.max(0, ...writes.map(millisOfSet));
+  const scale = drill ? drill.millis / (filesMillis(drill.restoredBytes) + replayMillis(drill.replayed)) : 1;
+  return { filesMillis: scale * filesMillis(size), replayMillis: (writes) => scale * replayMillis(writes) };
+}
+
+function predictRestore(measured: Measurements, last: MeasuredSnapshot): Prediction['restore'] {
+  const { later, usualDay = [], drill } = measured;
+  const { filesMillis, replayMillis } = restoreModel(measured);
   return {
     from: timeText(last.takenAt),
-    snapshotMillis: rounded(scale * filesMillis(last.restoredBytes)),
-    millisPerHour: rounded(scale * replayShare * HOUR),
+    snapshotMillis: rounded(filesMillis),
+    ...(later && { countedUntil: timeText(later.until), replayMillis: rounded(replayMillis(later.writes)) }),
+    millisPerHour: rounded((replayMillis(usualDay) * HOUR) / DAY),
     measuredBy: drill ? 'Drill' : 'Snapshot',
   };
 }
 
-function predictBytes(
-  { snapshotsPerMonth, keptSnapshots, window, drillsPerMonth, readBackPeriod, proofBytes }: Policy,
-  last: MeasuredSnapshot,
-  addedBytes: Bytes,
-  writeRates: readonly WriteRate[],
-): NonNullable<Prediction['monthly']> {
-  const monthlyOplog = (writeRates.reduce((sum, { storedBytes }) => sum + storedBytes, 0) * MONTH) / SECOND;
+/**
+ * What a snapshot adds if it follows the previous one after this interval; undefined until a comparable one is measured. Each day
+ * is taken to change the same share of the blocks, so the bytes approach those of a full snapshot.
+ */
+function addedAfter(measured: Measurements, interval: Millis): Bytes | undefined {
+  const comparable = measured.snapshots.flatMap((snapshot, index, all) => {
+    const previous = all[index - 1];
+    if (previous === undefined || snapshot.restoredBytes > USUAL_GROWTH * previous.restoredBytes) return [];
+    const span = snapshot.takenAt - previous.takenAt;
+    return span >= SHORTEST_SHARE * interval ? { ...snapshot, span } : [];
+  });
+  if (comparable.length === 0) return undefined;
+  return atCurrentSize(measured, comparable, ({ addedBytes, restoredBytes, span }) => {
+    // A snapshot that has changed every block would not tell how soon it did so.
+    const full = Math.max(1, COMPRESSED_SHARE * restoredBytes, addedBytes / 0.99);
+    return full * (1 - (1 - addedBytes / full) ** (interval / span));
+  });
+}
+
+function predictBytes(measured: Measurements, last: MeasuredSnapshot, policy: Policy): Prediction['monthly'] {
+  const { snapshotsPerMonth, window, drillsPerMonth, readBackPeriod, proofBytes } = policy;
+  const interval = MONTH / snapshotsPerMonth;
+  const addedBytes = addedAfter(measured, interval);
+  if (measured.usualDay === undefined || addedBytes === undefined) return undefined;
+  const monthlyOplog = NIGHTS * measured.usualDay.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   const oplogPerSnapshot = monthlyOplog / snapshotsPerMonth;
+  const keptSnapshots = Math.max(policy.keptBySchedules, 1 + window / interval);
   // The oldest snapshot needs all of its files. No later one keeps more, because a prune removes what its rounds have replaced.
   const laterSnapshots = (keptSnapshots - 1) * Math.min(addedBytes, last.restoredBytes);
   // The oplog is kept from the last snapshot before the window, even if a schedule keeps older ones.
   const keptOplog = (monthlyOplog * window) / MONTH + oplogPerSnapshot;
   const stored = last.restoredBytes + laterSnapshots + keptOplog;
-  const proofs = proofBytes > 0 ? snapshotsPerMonth * last.downloadedBytes : 0;
+  const provenNights = policy.provesNights ? Math.max(0, NIGHTS - snapshotsPerMonth) : 0;
+  const proofCount = proofBytes > 0 ? snapshotsPerMonth + provenNights : 0;
+  // On average, a night's proof follows half of the oplog between two snapshots, and reads it twice.
+  const proofs = proofCount * last.downloadedBytes + provenNights * oplogPerSnapshot;
   const readBack =
     readBackPeriod > 0
       ? (stored * MONTH) / readBackPeriod
-      : snapshotsPerMonth * Math.min(stored, Math.max(0, proofBytes - last.downloadedBytes));
+      : proofCount * Math.min(stored, Math.max(0, proofBytes - last.downloadedBytes));
   const drills = drillsPerMonth * (last.restoredBytes + oplogPerSnapshot / 2);
   // A merge downloads the oplog, and uploads it again.
   return {

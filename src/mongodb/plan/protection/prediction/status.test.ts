@@ -15,6 +15,10 @@ function measured(policy: Partial<DesiredBackup>, holdMillis = MINUTE): PlannerI
     (storage) => ({ name: storage, storage, cron: '0 2 * * *', keep: 1, type: 'snapshot' }) as const,
   );
   f.desired = { ...f.desired, backup: { ...f.desired.backup!, schedules, ...policy } };
+  for (const storage of ['main', 'second']) {
+    f.wait(DAY / 2);
+    f.snapshot(storage);
+  }
   for (const { status } of f.backups)
     Object.assign(status, {
       startedAt: timeText(f.now - HOUR),
@@ -22,14 +26,21 @@ function measured(policy: Partial<DesiredBackup>, holdMillis = MINUTE): PlannerI
       snapshot: { restoredBytes: 100 * GIB, addedBytes: GIB, holdMillis, method: 'twoPass' },
     });
   const writeRate = { entries: 100, oplogBytes: MIB, storedBytes: 1000 };
-  f.pbm = { 'orders-0': { archive: { location: '/main', state: 'active', writeRate } } };
+  const written = {
+    since: f.now - 3 * DAY,
+    until: f.now,
+    entries: 26e6,
+    oplogBytes: 26e8,
+    storedBytes: 26e7,
+  };
+  f.pbm = { 'orders-0': { archive: { location: '/main', state: 'active', writeRate, written } } };
   const scene = f.scene();
   const oplog = { sizeMB: 1000, isShort: false };
   return { ...scene, all: scene.all.map((view) => ({ ...view, database: { ...view.database!, oplog } })) };
 }
 
 const codesOf = (input: PlannerInput): readonly string[] => [
-  ...new Set(predictedProblems(input, predictions(input, undefined)).map(({ code }) => code)),
+  ...new Set(predictedProblems(input, predictions(input)).map(({ code }) => code)),
 ];
 
 test("a copy's own read-back period lowers only its downloads", () => {
@@ -38,7 +49,7 @@ test("a copy's own read-back period lowers only its downloads", () => {
     proof: { readBackPeriod: '7d' },
     continuous: { window: DAY, interval: 1, copies },
   });
-  const downloads = predictions(input, undefined).map(({ monthly }) => (monthly?.downloadedBytes ?? 0) / GIB);
+  const downloads = predictions(input).map(({ monthly }) => (monthly?.downloadedBytes ?? 0) / GIB);
   expect(downloads).toEqual([expect.closeTo(436, -2), expect.closeTo(36, -1)]);
 });
 

@@ -1,25 +1,23 @@
-/** Collects a database's measurements for the predictions, and warns of the limits that those approach. */
+/** The predictions in a database's status, and the warnings of the limits that they approach. */
 import { remembered } from '../../../../base/memo.ts';
-import { DAY, formatLimit, HOUR, MIB, type Millis, SECOND } from '../../../../base/units.ts';
-import { AUTO_LIMIT, type DrillSummary } from '../../../../model/kinds/drill.ts';
-import { type Prediction, restoreMillisAt } from '../../../../model/kinds/prediction.ts';
+import { DAY, formatLimit, HOUR, type Millis, SECOND } from '../../../../base/units.ts';
+import { AUTO_LIMIT } from '../../../../model/kinds/drill.ts';
+import type { Prediction } from '../../../../model/kinds/prediction.ts';
 import { maxDownloadOf } from '../../../../model/kinds/proof.ts';
-import { flattenConfig } from '../../../../model/mongodb/managedKeys.ts';
-import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
+import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { millisOf } from '../../../../model/schema/quantity.ts';
-import { primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
-import { componentOf } from '../../core/topology.ts';
 import { nextCronRun } from '../../core/windows.ts';
 import { writeRatesOf } from '../backup/archive/archive.ts';
-import { goodBackups } from '../backup/catalog/backups.ts';
-import { timeOf } from '../backup/catalog/restorePoints.ts';
-import { proofPolicyOn } from '../backup/desired.ts';
-import { namedStorages } from '../backup/destinations.ts';
-import { backedUpSets, isContinuous } from '../backup/state.ts';
-import type { BackupRequest, DesiredBackup } from '../backup/types.ts';
-import { type MeasuredRestore, type MeasuredSnapshot, MONTH, type Policy, predict } from './predict.ts';
+import { isAutomatic, proofPolicyOn } from '../backup/desired.ts';
+import { destinationsOf, namedStorages } from '../backup/destinations.ts';
+import { backedUpSets } from '../backup/state.ts';
+import type { DesiredBackup } from '../backup/types.ts';
+import { measurementsOn, snapshotsOn, windowOn } from './measurements.ts';
+import { canMeet, shortestRestore, usualInterval } from './nextSnapshot.ts';
+import { canProve, oplogOf, outdatedAgent, snapshotFacts } from './nights.ts';
+import { MONTH, type Policy, predict } from './predict.ts';
 
 /** A limit gets its warning when a prediction reaches this share of it, because predictions can be off by that much. */
 const WARNING_SHARE = 0.5;
@@ -37,76 +35,36 @@ const intervalOf = remembered(1000, (cron): Millis => {
 const runsPerMonth = (cron: string | undefined): number =>
   cron === undefined ? 0 : MONTH / intervalOf(cron);
 
-const snapshotsOn = (input: PlannerInput, storage: string): readonly BackupRequest[] =>
-  goodBackups(input).filter(
-    ({ status }) => status.storage === storage && status.snapshot && !status.continues,
+function policyOn(input: PlannerInput, backup: DesiredBackup, storage: string): Policy {
+  const declared = backup.schedules.filter(
+    ({ name, type, storage: own = backup.storage }) =>
+      type === 'snapshot' && own === storage && !isAutomatic(name),
   );
-
-function measuredSnapshot({ status }: BackupRequest): MeasuredSnapshot {
-  const { restoredBytes = 0, addedBytes = 0, lockedMillis = 0, holdMillis, method } = status.snapshot ?? {};
-  const { spoolBytes = 0, overflowBytes = 0, uploadMillis } = status.snapshot ?? {};
-  const millis = Math.max(0, timeOf(status.finishedAt) - timeOf(status.startedAt));
-  return {
-    takenAt: timeOf(status.restoreTo),
-    millis,
-    // A snapshot from before 0.8.0 has no recorded hold, and paused the checkpoints nearly throughout.
-    holdMillis: holdMillis ?? (method === 'online' ? millis : lockedMillis),
-    restoredBytes,
-    addedBytes,
-    upload:
-      uploadMillis === undefined ? undefined : { bytes: spoolBytes - overflowBytes, millis: uploadMillis },
-    downloadedBytes: status.proof?.downloadedBytes ?? 0,
-  };
-}
-
-function measuredRestore(drills: DrillSummary | undefined, storage: string): MeasuredRestore | undefined {
-  const { lastProven } = drills?.storages?.find((each) => each.storage === storage) ?? drills ?? {};
-  if (lastProven?.restoredBytes === undefined || lastProven.storage !== storage) return undefined;
-  const { recoveryMillis, restoredBytes, replayedMillis = 0 } = lastProven;
-  return { millis: recoveryMillis, restoredBytes, replayedMillis };
-}
-
-/** A storage's recovery window; 0 if it has none. */
-function windowOn({ storage: main, continuous }: DesiredBackup, storage: string): Millis {
-  const destination =
-    storage === main ? continuous : continuous?.copies?.find((copy) => copy.storage === storage);
-  return destination?.window ?? 0;
-}
-
-function policyOn(backup: DesiredBackup, storage: string, replicaSets: number): Policy {
-  const schedules = backup.schedules.filter(
-    (schedule) => schedule.type === 'snapshot' && (schedule.storage ?? backup.storage) === storage,
-  );
+  const destination = destinationsOf(input).find(({ desired }) => desired.backup?.storage === storage);
+  const facts = destination && snapshotFacts(destination);
   const window = windowOn(backup, storage);
-  const snapshotsPerMonth = schedules.reduce((sum, { cron }) => sum + runsPerMonth(cron), 0);
-  const keptBySchedules = schedules.reduce((sum, { keep }) => sum + keep, 0);
   const proof = proofPolicyOn(backup.proof, backup.continuous?.copies, storage);
   return {
-    snapshotsPerMonth,
+    snapshotsPerMonth: Math.max(
+      declared.reduce((sum, { cron }) => sum + runsPerMonth(cron), 0),
+      facts ? MONTH / usualInterval(facts, canProve(destination)) : 0,
+    ),
+    keptBySchedules: declared.reduce((sum, { keep }) => sum + keep, 0),
+    provesNights: facts !== undefined,
     window,
-    keptSnapshots: Math.max(keptBySchedules, 1 + (snapshotsPerMonth * window) / MONTH),
     drillsPerMonth: window > 0 || storage === backup.storage ? runsPerMonth(backup.drill?.cron) : 0,
     readBackPeriod: millisOf(proof.readBackPeriod),
-    proofBytes: proof.enabled === false ? 0 : replicaSets * maxDownloadOf(proof),
+    proofBytes: proof.enabled === false ? 0 : backedUpSets(input).length * maxDownloadOf(proof),
   };
 }
 
 /** One prediction for each storage that has a snapshot. */
-export function predictions(input: PlannerInput, drills: DrillSummary | undefined): readonly Prediction[] {
+export function predictions(input: PlannerInput): readonly Prediction[] {
   const { backup } = input.desired;
   if (backup === undefined) return [];
-  const sets = backedUpSets(input);
-  const rates = isContinuous(input) ? writeRatesOf(input) : new Map();
-  return namedStorages(input).flatMap((storage) => {
-    const archivedRates = rates.size === sets.length ? [...rates.values()] : undefined;
-    const measured = {
-      storage,
-      snapshots: snapshotsOn(input, storage).map(measuredSnapshot),
-      drill: measuredRestore(drills, storage),
-      writeRates: windowOn(backup, storage) > 0 ? archivedRates : [],
-    };
-    return predict(measured, policyOn(backup, storage, sets.length)) ?? [];
-  });
+  return namedStorages(input).flatMap(
+    (storage) => predict(measurementsOn(input, storage), policyOn(input, backup, storage)) ?? [],
+  );
 }
 
 export const predictedProblems = (
@@ -114,21 +72,20 @@ export const predictedProblems = (
   predicted: readonly Prediction[],
 ): readonly ProblemDraft[] =>
   predicted.flatMap((prediction) =>
-    [shortOplog(input, prediction), shortDrillLimit(input, prediction)].flatMap((found) =>
-      found === null ? [] : { ...found, subject: prediction.storage },
-    ),
+    [
+      shortOplog(input, prediction),
+      shortDrillLimit(input, prediction),
+      slowRestore(input, prediction),
+    ].flatMap((found) => (found === null ? [] : { ...found, subject: prediction.storage })),
   );
 
 /** The time that the shortest oplog covers once it is full, at the current rate of writes; infinite if that is unknown. */
 function oplogWindow(input: PlannerInput): Millis {
   const rates = writeRatesOf(input);
   const windows = backedUpSets(input).flatMap((set) => {
-    const config = new Map(flattenConfig(componentOf(input.desired, set)?.mongodConfig ?? {}));
-    const retention = Number(config.get('storage.oplogMinRetentionHours') ?? 0) * HOUR;
+    const { bytes, retention } = oplogOf(input, set);
     const bytesPerSecond = rates.get(set.name)?.oplogBytes;
-    const sizeMB = primaryOf(input.all.filter(({ member }) => member.replicaSet === set.name))?.database
-      ?.oplog?.sizeMB;
-    return sizeMB && bytesPerSecond ? Math.max(retention, (sizeMB * MIB * SECOND) / bytesPerSecond) : [];
+    return bytesPerSecond ? Math.max(retention, (bytes * SECOND) / bytesPerSecond) : [];
   });
   return Math.min(...windows);
 }
@@ -156,17 +113,59 @@ function shortOplog(
 }
 
 /** Warns that a drill's time limit is too short. A drill can begin just before the next snapshot, and also validates the data. */
-function shortDrillLimit({ desired: { backup } }: PlannerInput, prediction: Prediction): ProblemDraft | null {
+function shortDrillLimit(input: PlannerInput, prediction: Prediction): ProblemDraft | null {
+  const { backup } = input.desired;
   if (backup?.drill === undefined || backup.drill.timeLimit === AUTO_LIMIT) return null;
   const { storage, restore } = prediction;
-  const { snapshotsPerMonth, drillsPerMonth } = policyOn(backup, storage, 1);
+  const { snapshotsPerMonth, drillsPerMonth } = policyOn(input, backup, storage);
   const interval = snapshotsPerMonth > 0 ? MONTH / snapshotsPerMonth : DAY;
-  const longest = restoreMillisAt(prediction, timeOf(restore.from) + interval);
+  const longest =
+    restore.snapshotMillis + Math.max(restore.replayMillis ?? 0, (restore.millisPerHour * interval) / HOUR);
   if (drillsPerMonth === 0 || longest < WARNING_SHARE * millisOf(backup.drill.timeLimit)) return null;
   return problem(
     'DrillLimitShort',
     `a restore from BackupStorage ${storage} can take about ${formatLimit(longest)}, which leaves little of a drill's time limit of ${backup.drill.timeLimit} for the checks`,
     editSpec('raise spec.backup.drill.timeLimit, or set it to auto', 'spec.backup.drill.timeLimit'),
-    manual('or take snapshots more often, which shortens the replay'),
+    editSpec('or set spec.backup.maxRestoreTime, which shortens the replay', 'spec.backup.maxRestoreTime'),
+  );
+}
+
+/** Warns that `maxRestoreTime` cannot be met, or is exceeded at present. */
+function slowRestore(input: PlannerInput, { storage, restore }: Prediction): ProblemDraft | null {
+  const { backup } = input.desired;
+  if (backup?.maxRestoreTime === undefined || backup.storage !== storage) return null;
+  const facts = snapshotFacts(destinationsOf(input)[0]);
+  if (!facts?.limit) return null;
+  const { limit, filesMillis, replay } = facts;
+  const unmet = (cause: string, ...remedies: readonly Remedy[]): ProblemDraft =>
+    problem(
+      'RestoreTimeNotMet',
+      `spec.backup.maxRestoreTime of ${backup.maxRestoreTime} ${cause}`,
+      ...remedies,
+    );
+  const outdated = outdatedAgent(input);
+  if (outdated !== null) return unmet(`is not followed, because ${outdated}`);
+  if (canMeet(facts, limit))
+    return filesMillis + replay.amount > limit.maxMillis
+      ? unmet('is exceeded until the next snapshot has succeeded')
+      : null;
+  const isDownloadSlow = filesMillis >= limit.maxMillis;
+  const cause = isDownloadSlow
+    ? `a restore takes about ${formatLimit(restore.snapshotMillis)} without any replay`
+    : `the writes between the closest snapshots make a restore take about ${formatLimit(shortestRestore(facts, limit))}`;
+  const drill = {
+    action: 'RunDrill',
+    backup: snapshotsOn(input, storage).at(-1)?.name ?? '',
+    description: 'measure a restore with a drill, because that time is a guess',
+  } as const;
+  return unmet(
+    `cannot be met, because ${cause}`,
+    ...(restore.measuredBy === 'Drill' ? [] : [drill]),
+    editSpec('raise spec.backup.maxRestoreTime', 'spec.backup.maxRestoreTime'),
+    manual(
+      isDownloadSlow
+        ? 'or use a storage with a faster link, or spread the data over more shards'
+        : 'or give the members faster disks and more memory, or spread the writes over more shards',
+    ),
   );
 }

@@ -1,22 +1,21 @@
 /** Which snapshots need a proof, and how far it replays. */
 
-import type { RestorePoint } from '../../../../base/oplogPosition.ts';
 import { waitingPeriod } from '../../../../base/periods.ts';
 import { hash } from '../../../../base/rng.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { Proof } from '../../../../model/kinds/proof.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
-import { isContinuation, startingPoints, storageOf } from '../backup/catalog/backups.ts';
+import { isContinuation, newestSnapshot, startingPoints, storageOf } from '../backup/catalog/backups.ts';
 import { areProofsOff, hasFailedProof, isProven } from '../backup/catalog/proofs.ts';
 import { endPointOf, startPointOf, timeOf } from '../backup/catalog/restorePoints.ts';
 import { hasOplog } from '../backup/catalog/selection.ts';
-import { destinationNames } from '../backup/destinations.ts';
+import { automaticScheduleOf, destinationFor, destinationNames } from '../backup/destinations.ts';
 import { backupState } from '../backup/state.ts';
 import type { BackupRequest } from '../backup/types.ts';
-import type { Postponement } from './types.ts';
+import type { ActiveProof, Postponement } from './types.ts';
 
-/** How much of the oplog after a snapshot is replayed. */
+/** How much of the oplog after a new snapshot is replayed. */
 const REPLAYED: Millis = 30 * SECOND;
 /** A new snapshot waits this long for saved oplog. If that arrives later, the snapshot is proven again. */
 const OPLOG_WAIT: Millis = waitingPeriod(MINUTE);
@@ -45,11 +44,26 @@ export function setupOf(input: PlannerInput, backup: BackupRequest): string {
   return hash(JSON.stringify(inputs)).toString(36);
 }
 
-export function targetOf(backup: BackupRequest): RestorePoint | null {
-  if (!hasOplog(backup)) return null;
-  const end = endPointOf(backup.status);
-  const limit = startPointOf(backup.status).time + REPLAYED;
-  return end.time > limit ? { time: limit } : end;
+/** Whether a night without a snapshot awaits a proof of this one, and the archive has reached that night. */
+function awaitsNightProof(input: PlannerInput, { uid, status }: BackupRequest): boolean {
+  const destination = destinationFor(input, status.storage);
+  const night = automaticScheduleOf(destination)?.provingSince;
+  if (night === undefined || newestSnapshot(destination)?.uid !== uid) return false;
+  return timeOf(status.proof?.target) < night && night <= endPointOf(status).time;
+}
+
+/** A repeated proof replays as far as the last one did, so that it meets the same fault, and vouches for as much. */
+export function targetOf(
+  input: PlannerInput,
+  backup: BackupRequest,
+): Pick<ActiveProof, 'target' | 'wholeOplog'> {
+  if (!hasOplog(backup)) return { target: null };
+  const { status } = backup;
+  const end = endPointOf(status);
+  if (awaitsNightProof(input, backup)) return { target: end, wholeOplog: true };
+  const earlier = status.proof?.target;
+  const limit = earlier === undefined ? startPointOf(status).time + REPLAYED : timeOf(earlier);
+  return { target: end.time > limit ? { time: limit } : end, ...(earlier && { wholeOplog: true }) };
 }
 
 export function awaitsOplog({ desired, now }: PlannerInput, backup: BackupRequest): boolean {
@@ -109,6 +123,7 @@ function dueOnStorage(input: PlannerInput, snapshots: readonly BackupRequest[]):
     // A continuation's files are those of a snapshot that has had its own proof.
     if (proof === undefined)
       return isNeeded || (input.now - timeOf(finishedAt) < RECENT && !isContinuation(backup));
+    if (awaitsNightProof(input, backup)) return true;
     if (isNeeded && proof.setup !== setupOf(input, backup)) return true;
     return proof.state === 'Failed' && mayHaveRecovered(proof, index === 0);
   });

@@ -14,7 +14,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
-import { areProofsOff } from '../backup/catalog/proofs.ts';
+import { areProofsOff, provenTimesOf } from '../backup/catalog/proofs.ts';
 import { timeText } from '../backup/catalog/restorePoints.ts';
 import type { BackupRequest } from '../backup/types.ts';
 import type { RestoreSource } from '../restore/types.ts';
@@ -86,7 +86,12 @@ function firstProof(input: PlannerInput, ready: readonly BackupRequest[]): Chang
   for (const backup of ready) {
     const member = firstMember(input, backup);
     if (!member.ok) continue;
-    const proof = { uid: backup.uid, setup: setupOf(input, backup), target: targetOf(backup), verdicts: [] };
+    const proof = {
+      uid: backup.uid,
+      setup: setupOf(input, backup),
+      ...targetOf(input, backup),
+      verdicts: [],
+    };
     return { active: { ...proof, ...newJob(input, backup.uid, member.value) } };
   }
   return {};
@@ -103,6 +108,28 @@ function postpone(input: PlannerInput, { active, backup, source }: Subject, reas
   return { active: undefined, postponedOn: { ...state.proofs?.postponedOn, [source.storage]: postponement } };
 }
 
+/** What a proof that stands in for a new snapshot adds to its result. */
+function replayResultOf(
+  { target, wholeOplog }: ActiveProof,
+  { status }: BackupRequest,
+  verdicts: readonly ProofVerdict[],
+  worst: ProofVerdict,
+): Pick<Proof, 'wholeOplog' | 'target' | 'provenTimes'> {
+  if (!wholeOplog || target === null) return {};
+  const sum = (field: 'downloadedBytes' | 'readMillis'): number =>
+    verdicts.reduce((all, verdict) => all + (verdict.wholeOplog?.[field] ?? 0), 0);
+  const wasRead = verdicts.every((verdict) => verdict.wholeOplog?.readMillis !== undefined);
+  const earlier = provenTimesOf(status).filter((time) => time < target.time);
+  return {
+    wholeOplog: {
+      downloadedBytes: sum('downloadedBytes'),
+      ...(wasRead && { readMillis: sum('readMillis') }),
+    },
+    target: timeText(target.time),
+    provenTimes: (worst.state === 'Proven' ? [...earlier, target.time] : earlier).map(timeText),
+  };
+}
+
 /** The worst of the verdicts speaks for the snapshot. A failure ends the proof, so it can only be the last. */
 function resultOf({ now }: PlannerInput, { active, backup, source }: Subject, last: ProofVerdict): Proof {
   const verdicts = [...active.verdicts, last];
@@ -114,6 +141,7 @@ function resultOf({ now }: PlannerInput, { active, backup, source }: Subject, la
     ...worst,
     message: subject + worst.message,
     downloadedBytes: verdicts.reduce((sum, { downloadedBytes }) => sum + downloadedBytes, 0),
+    ...replayResultOf(active, backup, verdicts, worst),
     at,
     ...(worst.state === 'Failed' && { failingSince: backup.status.proof?.failingSince ?? at }),
     setup: active.setup,
@@ -123,7 +151,7 @@ function resultOf({ now }: PlannerInput, { active, backup, source }: Subject, la
 /** Repeats a first failure, on another member if there is one. Otherwise goes on to the next replica set. */
 function afterVerdict(input: PlannerInput, subject: Subject, verdict: ProofVerdict): Change {
   const { active, source } = subject;
-  const { uid, setup, target } = active;
+  const { uid, setup, target, wholeOplog } = active;
   const hasFailed = verdict.state === 'Failed';
   const repeats = hasFailed && !active.isRepetition;
   const verdicts = repeats ? active.verdicts : [...active.verdicts, verdict];
@@ -137,7 +165,9 @@ function afterVerdict(input: PlannerInput, subject: Subject, verdict: ProofVerdi
   const member = chooseMember(input, source, nextSet, active.member);
   if (!member.ok) return postpone(input, subject, member.error);
   const job = newJob(input, uid, member.value);
-  return { active: { uid, setup, target, verdicts, ...job, ...(repeats && { isRepetition: true }) } };
+  return {
+    active: { uid, setup, target, wholeOplog, verdicts, ...job, ...(repeats && { isRepetition: true }) },
+  };
 }
 
 function follow(input: PlannerInput): Change {

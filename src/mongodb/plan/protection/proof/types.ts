@@ -12,6 +12,8 @@ export interface ActiveProof extends JobRecord {
   readonly setup: string;
   /** Null if no oplog follows the snapshot. */
   readonly target: RestorePoint | null;
+  /** The proof stands in for a new snapshot. */
+  readonly wholeOplog?: true | undefined;
   /** The verdicts of the earlier replica sets. Their number is the index of the current one. */
   readonly verdicts: readonly ProofVerdict[];
   readonly member: string;

@@ -7,6 +7,7 @@ import {
   type ArchiveFacts,
   archivesIn,
   IDLE_INTERVALS,
+  type WriteCount,
   type WriteRate,
 } from '../../../../../protocol/archive.ts';
 import type { CheckedRanges } from '../../../../../protocol/oplogRanges.ts';
@@ -143,6 +144,12 @@ export const writeRatesOf = (input: PlannerInput): ReadonlyMap<string, WriteRate
     currentReports(input).flatMap(({ replicaSet, writeRate }) =>
       writeRate ? [[replicaSet, writeRate]] : [],
     ),
+  );
+
+/** What the uploader of each replica set has counted, by the name of the set. */
+export const writeCountsOf = (input: PlannerInput): ReadonlyMap<string, WriteCount> =>
+  new Map(
+    currentReports(input).flatMap(({ replicaSet, written }) => (written ? [[replicaSet, written]] : [])),
   );
 
 /** The ranges in this directory; undefined unless the archiver of each of these replica sets is in that state. */

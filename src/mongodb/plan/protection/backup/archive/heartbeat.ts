@@ -24,8 +24,8 @@ export const isRoutine = ({ end, endReason, writtenAt }: OplogRange, now: Millis
   endReason === undefined && writtenAt === undefined && end <= now + CLOCK_TOLERANCE;
 
 function onlyAdvanced(
-  { ranges: earlier = [], ...before }: ArchiveFacts,
-  { ranges = [], ...after }: ArchiveFacts,
+  { ranges: earlier = [], written: _, ...before }: ArchiveFacts,
+  { ranges = [], written: __, ...after }: ArchiveFacts,
   now: Millis,
 ): boolean {
   if (!equalValues(before, after)) return false;

@@ -281,6 +281,10 @@ export function baseBackups(input: PlannerInput): readonly BackupRequest[] {
       );
 }
 
+/** The newest snapshot without a known problem that the archive on the main storage can continue. */
+export const newestSnapshot = (input: PlannerInput): BackupRequest | undefined =>
+  baseBackups(input).findLast(({ status }) => status.snapshot !== undefined && status.problem === undefined);
+
 export const hasBase = (input: PlannerInput): boolean => baseBackups(input).length > 0;
 
 export function needsBase(input: PlannerInput): boolean {

@@ -1,5 +1,6 @@
 /** What the proofs of snapshots say about the backups. The folder `proof` runs them. */
 
+import type { Millis } from '../../../../../base/units.ts';
 import type { Proof } from '../../../../../model/kinds/proof.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { BackupRequest, BackupStatus } from '../types.ts';
@@ -19,6 +20,20 @@ export const isSound = (status: Partial<BackupStatus>): boolean =>
 /** A proof or a drill has restored from it, as far as the limit of proofs allows. */
 export const isProven = ({ status, validated }: BackupRequest): boolean =>
   (status.proof !== undefined || validated === true) && !hasFailedProof(status);
+
+/** The times until which proofs have replayed all oplog after a snapshot, oldest first. */
+export const provenTimesOf = ({ proof }: Partial<BackupStatus>): readonly Millis[] =>
+  proof?.provenTimes?.map(timeOf) ?? [];
+
+/** The end of a snapshot's proven path: its own time, or the last one until which a proof has replayed its oplog. */
+export const provenUntil = (status: Partial<BackupStatus>): Millis =>
+  (hasFailedProof(status) ? undefined : provenTimesOf(status).at(-1)) ?? timeOf(status.restoreTo);
+
+/** If a proof has read all oplog and failed to replay it: the time that an earlier proof has reached, which stays restorable. */
+export const replayableUntil = (status: Partial<BackupStatus>): Millis | undefined =>
+  status.proof?.cause === 'Oplog' && status.proof.wholeOplog?.readMillis !== undefined
+    ? provenTimesOf(status).at(-1)
+    : undefined;
 
 /** Adds the result that the object does not show yet. */
 export function withProof(input: PlannerInput, backup: BackupRequest): BackupRequest {

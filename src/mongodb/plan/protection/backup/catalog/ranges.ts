@@ -27,7 +27,7 @@ import {
 import { untilFork } from './forks.ts';
 import { hasOnlyOplog, withOtherArchives } from './otherArchives.ts';
 import { wasLeftByOutdatedData } from './outdatedData.ts';
-import { failedReplayAfter, hasFailedProof, unrestorable } from './proofs.ts';
+import { failedReplayAfter, hasFailedProof, replayableUntil, unrestorable } from './proofs.ts';
 import {
   compareEnds,
   endedBy,
@@ -101,16 +101,19 @@ function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupR
   return spec.type !== 'snapshot' && fcv != null && (status.featureCompatibilityVersion ?? fcv) !== fcv;
 }
 
-/** The backups without a known problem or a failed proof, each with the range that no proof has found faulty. */
+/** The backups without a known problem, each with the range that no proof has found faulty. */
 function usableRanges(input: PlannerInput): readonly (readonly [BackupRequest, Partial<BackupStatus>])[] {
   const backups = allStoredBackups(input).filter(({ status }) => status.problem === undefined);
   const failed = backups.filter(({ status }) => hasFailedProof(status));
-  const excluded = new Set([...failed, ...unrestorable(backups)]);
+  const excluded = new Set([
+    ...failed.filter(({ status }) => replayableUntil(status) === undefined),
+    ...unrestorable(backups),
+  ]);
   const statusOf = (backup: BackupRequest): Partial<BackupStatus> => {
     const { status } = backup;
     const later = failedReplayAfter(failed, backup);
     const replayLimit = later && {
-      until: startPointOf(later.status).time,
+      until: replayableUntil(later.status) ?? startPointOf(later.status).time,
       message: `the proof of snapshot ${later.name} could not replay the oplog`,
     };
     return withRange(status, withReplayLimit(rangeEndOf(input, backup), { status, replayLimit }));

@@ -64,7 +64,7 @@ export function backupName(
   return `${stem}-${stamp}${scheduleSuffix(desired.uid, schedule)}`;
 }
 
-const nextRun = (cron: string, now: Millis): Pick<ScheduleState, 'next' | 'plannedAt'> => ({
+export const nextRun = (cron: string, now: Millis): Pick<ScheduleState, 'next' | 'plannedAt'> => ({
   next: nextCronRun(cron, now),
   plannedAt: now,
 });
@@ -94,7 +94,9 @@ export function withBackupCreated(state: State, step: StepOf<'createBackup'>, no
   if (schedule !== scheduleOn(BASE_SCHEDULE, copy)) {
     const { schedules } = backupState(state);
     return withBackup(state, {
-      schedules: schedules.map((s) => (s.name === schedule ? { ...s, ...nextRun(s.cron, now) } : s)),
+      schedules: schedules.map((s) =>
+        s.name === schedule ? { ...s, ...nextRun(s.cron, now), ranAt: now, provingSince: undefined } : s,
+      ),
     });
   }
   if (step.renewal) return withRenewal(state, now, copy);

@@ -4,7 +4,7 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import { backupsOf, completedBackups, hasArchive } from './backups.ts';
-import { isSound } from './proofs.ts';
+import { isSound, provenTimesOf } from './proofs.ts';
 import { timeOf } from './restorePoints.ts';
 
 /** A pause between two backups up to this length always counts in full. */
@@ -38,10 +38,16 @@ export function confirmingTimes(times: readonly Millis[], window: Millis): reado
   });
 }
 
-/** The newest of these ascending times that is older than the window, both by the clock and by the later backups; 0 if none is. */
-function baseTime(times: readonly Millis[], window: Millis, now: Millis): Millis {
+/**
+ * The newest of the `bases` that is older than the window, both by the clock and by the later backups; 0 if none is. A night with
+ * a proof in place of a snapshot, at one of the `proven` times, counts like a backup.
+ */
+function baseTime(bases: readonly Millis[], proven: readonly Millis[], window: Millis, now: Millis): Millis {
+  const times = [...bases, ...proven].sort((a, b) => a - b);
   const confirming = confirmingTimes(times, window);
-  return times.findLast((time, index) => confirming[index] !== undefined && now - time > window) ?? 0;
+  const isOld = (time: Millis, index: number): boolean =>
+    confirming[index] !== undefined && now - time > window;
+  return times.findLast((time, index) => isOld(time, index) && bases.includes(time)) ?? 0;
 }
 
 /** The start of a window that was removed. Its snapshots expire together, once another backup is a window later than their last restorable time. */
@@ -88,8 +94,9 @@ export function recoveryWindow(
   const times = confirmed
     .filter((backup) => backup.spec.schedule !== undefined && isBase(backup))
     .map(({ status }) => timeOf(status.restoreTo));
+  const proven = confirmed.flatMap(({ status }) => provenTimesOf(status));
   const start = isContinuous(input)
-    ? baseTime(times, window, input.now)
+    ? baseTime(times, proven, window, input.now)
     : startOfRemoved(input, confirmed, window);
   const candidates = completedBackups(input).filter(
     (backup) => isBase(backup) && timeOf(backup.status.restoreTo) >= start,
