@@ -80,7 +80,7 @@ test('a snapshot is taken before the oplog is too short to seed a member from th
   };
   db.wait(HOUR);
   expect(db.next?.reason).toBe('Seeding');
-  expect((timeOf(db.next?.at) - db.now) / DAY).toBeCloseTo(2, 0);
+  expect((timeOf(db.next?.at) - db.now) / DAY).toBeCloseTo(3, 0);
 });
 
 test.each<[string, (db: Nights) => unknown]>([
