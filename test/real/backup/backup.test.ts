@@ -2,7 +2,7 @@
 // @module-tag real-periods
 // @module-tag core
 /** Backups of a one-member replica set with real PBM, S3 over TLS and a filesystem. The tests build on each other. */
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { globSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
@@ -118,7 +118,7 @@ test('A11.4 BKP-20 a backup to a second storage leaves the oplog on the main one
 });
 
 test('A2.6 the storage keys are in no log, journal entry or status', async () => {
-  const logs = readdirSync(stack.dir, { recursive: true, encoding: 'utf8' }).filter((file) =>
+  const logs = globSync('**/*.log', { cwd: stack.dir }).filter((file) =>
     /(server-\d+|agent(-\d+)?)\.log$/.test(file),
   );
   const shown = [

@@ -2,7 +2,7 @@
 /** Certificates, CAs and system passwords are rotated under majority writes, and no member restarts. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -33,9 +33,9 @@ const controlPlaneCa = async (): Promise<string> =>
 const caOf = async (db: Database): Promise<string> => (await db.login()).caPem;
 
 const filesEndingIn = (suffix: string): readonly string[] =>
-  readdirSync(stack.dir, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith(suffix))
-    .map((name) => readFileSync(path.join(stack.dir, name), 'utf8'));
+  globSync(`**/*${suffix}`, { cwd: stack.dir }).map((name) =>
+    readFileSync(path.join(stack.dir, name), 'utf8'),
+  );
 
 async function connect(options: Parameters<Stack['connect']>[2], user = 'live-app'): Promise<void> {
   await (await stack.connect('live', user, options)).close();
