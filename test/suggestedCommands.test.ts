@@ -9,7 +9,7 @@ import { usageProblem } from './support/markdown.ts';
 
 /** Subcommands whose objects have no namespace. Every other one, present or future, needs it. */
 const GLOBAL =
-  /^(host|site|maintenance|install|agent|server|state|api-key|complete|notifications|setup|token|\w+ (host|maintenancetask)s?)\b/;
+  /^(host|site|maintenance|install|agent|server|state|api-key|complete|notifications|setup|token|lock-out --token|\w+ (host|maintenancetask)s?)\b/;
 
 /** Commands that lack a namespace or a token's scope, or that do not quote a task's name, which can be any text. */
 function unscopedCommands(source: string): string[] {

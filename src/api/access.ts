@@ -26,7 +26,8 @@ const NEW_TOKEN = z.strictObject({
   name: z
     .string({ error: 'is required: a name for the token' })
     .min(1, { error: 'must not be empty' })
-    .max(253, { error: 'must have at most 253 characters' }),
+    .max(253, { error: 'must have at most 253 characters' })
+    .refine((name) => name === name.trim(), { error: 'must not begin or end with a space' }),
   role,
   namespaces: namespaceNames,
   ttlSeconds: seconds(10 * 365 * DAY),
@@ -68,7 +69,13 @@ const session = named('Session', {
 });
 export type Session = z.output<typeof session>;
 
-const invitation = object({ token: text, expiresAt: timestamp, urls: list(text), caFingerprint: text });
+const invitation = object({
+  id: text,
+  token: text,
+  expiresAt: timestamp,
+  urls: list(text),
+  caFingerprint: text,
+});
 export type JoinInvitation = z.output<typeof invitation>;
 
 export const TOKENS = routes('access', {
@@ -89,7 +96,7 @@ export const TOKENS = routes('access', {
   },
   revokeToken: {
     route: 'DELETE tokens/{id}',
-    summary: 'Revoke a token with its sessions, or one session',
+    summary: 'Revoke a token of any kind, with the sessions, sign-in links and join tokens that it created',
     loses: [],
     role: 'admin',
     responses: { 204: ['Gone'] },

@@ -1,6 +1,7 @@
 /** Connection strings and the passwords of database users. */
 
 import { z } from 'zod';
+import { unconfirmed } from './lockOut.ts';
 import { DATABASE, routes } from './route.ts';
 import { flag, named, object, text } from './schema.ts';
 
@@ -12,6 +13,7 @@ const RESET = z.strictObject({
     .max(1024, { error: 'must have at most 1024 characters' })
     .optional()
     .describe('Generated if omitted.'),
+  endConnections: z.boolean().optional().describe('Also log out the open connections of the user.'),
 });
 
 const connection = named('Connection', {
@@ -50,6 +52,11 @@ export const CONNECTIONS = routes('MongoDB', {
     tag: 'MongoDBUser',
     body: RESET,
     optionalBody: true,
-    responses: { 200: ['Stored; applied says whether MongoDB has confirmed it', object({ applied: flag })] },
+    responses: {
+      200: [
+        'Stored; applied says whether MongoDB has confirmed it',
+        object({ applied: flag, unconfirmed: unconfirmed.exactOptional() }),
+      ],
+    },
   },
 });

@@ -11,6 +11,7 @@ export const CONSOLE_ROUTES = [
   '/hosts',
   '/notifications',
   '/production',
+  '/access',
   '/tokens',
   '/audit',
 ] as const;

@@ -9,6 +9,7 @@ import type { FLEET } from './fleet.ts';
 import type { HEALTH } from './health.ts';
 import type { HISTORY } from './history.ts';
 import type { INCIDENTS } from './incidents.ts';
+import type { LOCK_OUT } from './lockOut.ts';
 import type { MAINTENANCE } from './maintenance.ts';
 import type { mcpTransport } from './mcp.ts';
 import type { NOTIFICATIONS } from './notifications.ts';
@@ -29,6 +30,7 @@ export type Values<Table> = Table extends unknown ? Table[keyof Table] : never;
 /** Every route of the REST API. */
 export type RestRoute = Values<
   | typeof TOKENS
+  | typeof LOCK_OUT
   | typeof SESSIONS
   | typeof AUDIT
   | typeof BACKUPS

@@ -30,6 +30,8 @@ export type Revocation = Revocable & {
   readonly revision: number;
   readonly at: Millis;
   readonly barred?: readonly BarredPassword[];
+  /** Marks the credentials of a MongoDBUser that a lock-out could not replace. */
+  readonly lockedOut?: string;
 };
 
 export const REVOCATION_KIND = 'Revocation';

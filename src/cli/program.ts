@@ -23,6 +23,7 @@ import { incidentCommands, silenceCommand } from './features/incidents/definitio
 import { initCommand } from './features/init/definitions.ts';
 import { installCommand } from './features/install/definitions.ts';
 import { localCommands } from './features/local/definitions.ts';
+import { lockOutCommands } from './features/lockOut/definitions.ts';
 import { maintenanceCommands } from './features/maintenance/definitions.ts';
 import { mcpCommand } from './features/mcp/definitions.ts';
 import { notificationCommands } from './features/notifications/definitions.ts';
@@ -71,6 +72,7 @@ const DEFINITIONS: readonly ((program: CliCommand) => void)[] = [
   mcpCommand,
   tokenCommands,
   accessCommands,
+  lockOutCommands,
   apiKeyCommands,
   passwordCommand,
   localCommands,
@@ -119,7 +121,17 @@ const HELP_GROUPS: CommandGroups = {
   ],
   'Bring in an existing MongoDB': ['adopt', 'migrate', 'cutover', 'restart-migration'],
   Alerts: ['notifications', 'incidents', 'incident', 'silence'],
-  'Credentials and access': ['rotate', 'reset-password', 'certificate', 'token', 'api-key', 'mcp', 'audit'],
+  'Credentials and access': [
+    'access',
+    'lock-out',
+    'rotate',
+    'reset-password',
+    'certificate',
+    'token',
+    'api-key',
+    'mcp',
+    'audit',
+  ],
   'Hosts and the control plane': ['setup', 'host', 'maintenance', 'state', 'key'],
   'Run a process': ['server', 'agent', 'operator', 'pod-agent', 'health'],
   'This program': ['version', 'completion'],

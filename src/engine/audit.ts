@@ -35,5 +35,7 @@ export interface AuditQuery {
   /** Exclusive. */
   readonly until?: Millis | undefined;
   readonly beforeSeq?: number | undefined;
+  /** The number of the newest records to leave out. */
+  readonly offset?: number;
   readonly limit: number;
 }

@@ -223,7 +223,7 @@ export interface SealedRow {
 export interface TokenRow {
   readonly id: string;
   readonly kind: 'api' | 'join' | 'session' | 'link';
-  /** Id of the API token that a session or sign-in link depends on. */
+  /** Id of the API token that a session, sign-in link or join token depends on. For a join token it can be an OIDC session. */
   readonly parent?: string;
   /** Encoded grants; for join tokens the host's name or `*`. */
   readonly role: string;

@@ -11,6 +11,7 @@ const LIMITATIONS = {
   withholding: 'stop a member whose data must not be served',
   /** Includes counting the archived writes. */
   replayProofs: 'prove all oplog since a snapshot',
+  lockOut: 'list users or end their connections',
 } as const;
 
 export type Feature = keyof typeof LIMITATIONS;

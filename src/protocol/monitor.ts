@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
 import { type CollationUse, collationUseSchema } from '../model/mongodb/collation.ts';
+import { loggedOutUser, logOutRequest, userList } from './access.ts';
 import { copySpace, swapRisk } from './copySpace.ts';
 import { collectionFiles, collectionSpace, diskUsage } from './diskUsage.ts';
 import { login } from './login.ts';
@@ -75,6 +76,9 @@ export const monitorQuery = union('kind', {
   drain: { serviceId: text, shards: list(text) },
   currentOps: { serviceId: text, internal: flag },
   killOp: { serviceId: text, id: text, login: login.nullable() },
+  users: { serviceId: text },
+  logOut: { serviceId: text, users: list(logOutRequest) },
+  endSessions: { serviceId: text, users: list(loggedOutUser), login: login.nullable() },
   /** Also begins the next upload to the archive at `location`. `from` is the position at which that archive ends. */
   unarchivedWrites: { serviceId: text, location: text, from: position },
 });
@@ -182,6 +186,9 @@ const resultSchemas = {
   shardKeys,
   currentOps: list(currentOp, MAX_CURRENT_OPS),
   killOp: currentOp,
+  users: userList,
+  logOut: list(loggedOutUser),
+  endSessions: z.object({}),
   drain: drainFacts,
   /** The member's commit point; null if it has committed no write since `from`. */
   unarchivedWrites: z.object({ until: position.nullable() }),

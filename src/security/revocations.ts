@@ -36,7 +36,7 @@ function write(
     const all = [...(stored?.spec.barred ?? []), ...(record.barred ?? [])];
     const barred = [...new Map(all.map((password) => [password.digest, password])).values()];
     const revision = revisionAfter(stored?.spec.revision ?? 0);
-    const spec = { ...record, revision, ...(barred.length > 0 && { barred }) };
+    const spec = { ...stored?.spec, ...record, revision, ...(barred.length > 0 && { barred }) };
     return stored === null
       ? store.create({ ...key, spec })
       : store.update(key, { spec }, stored.metadata.resourceVersion);
@@ -47,7 +47,7 @@ function write(
 /** Records that a credential is revoked. Call it before the credential is removed, so that a crash loses no record. */
 export async function recordRevocation(
   store: RevocationRows,
-  credential: Revocable,
+  credential: Revocable & Pick<Revocation, 'lockedOut'>,
   at: Millis,
   barred?: BarredPassword,
 ): Promise<void> {

@@ -45,6 +45,12 @@ interface BrowserTokenRequest {
   readonly validFor: Millis;
 }
 
+interface JoinTokenRequest {
+  readonly host: string;
+  readonly validFor: Millis;
+  readonly creator?: string | undefined;
+}
+
 /** Sessions or links of one API token or OIDC user. A further one replaces the oldest. */
 const MAX_PER_OWNER = 100;
 const ID_BYTES = 8;
@@ -65,15 +71,16 @@ export interface Tokens {
     readonly validFor: Millis | null;
   }): Promise<NewToken>;
   createBrowserToken(request: BrowserTokenRequest): Promise<NewToken>;
-  /** For a host of this name, or `*` for any. */
-  createJoinToken(request: { readonly host: string; readonly validFor: Millis }): Promise<NewToken>;
+  /** For a host of this name, or `*` for any. `creator` is the id of a token or session, whose revocation also ends this token. */
+  createJoinToken(request: JoinTokenRequest): Promise<NewToken>;
   /** Throws `TokenUnknown`, `TokenExpired`, `TokenDisabled` or, since this call uses a link up, `TokenUsed`. */
   identify(token: string, kind: 'api' | 'session' | 'link'): Promise<Credential>;
   /** For callers that do not check namespaces: also throws `Forbidden` for a scoped token. */
   verifyApiToken(token: string): Promise<Omit<Required<Identity>, 'grants'>>;
   /** Uses it up: true success for exactly one caller, ever. `TokenUnknown`, `TokenExpired`, `TokenUsed`, `TokenForOtherHost` (never). */
-  useJoinToken(token: string, host: string): Promise<{ readonly id: string }>;
+  useJoinToken(token: string, host: string): Promise<Pick<TokenRow, 'id' | 'parent'>>;
   list(kind: TokenRow['kind']): Promise<readonly TokenRow[]>;
+  /** Also ends the join tokens, sessions and sign-in links that depend on it. */
   revoke(id: string): Promise<void>;
 }
 
@@ -83,8 +90,7 @@ export function openTokens(store: TokenRows, clock: Clock): Tokens {
     createApiToken: ({ name, role, namespaces, validFor }) =>
       create(store, clock, { kind: 'api', name, role: formatGrants(grantsFor(role, namespaces)), validFor }),
     createBrowserToken: (request) => createBrowserToken(store, clock, request),
-    createJoinToken: ({ host, validFor }) =>
-      create(store, clock, { kind: 'join', name: `join ${host}`, role: host, validFor }),
+    createJoinToken: (request) => createJoinToken(store, clock, request),
     identify: (token, kind) => identify(store, clock, token, kind),
     verifyApiToken: async (token) => {
       const { identity } = await identify(store, clock, token, 'api');
@@ -97,11 +103,34 @@ export function openTokens(store: TokenRows, clock: Clock): Tokens {
       // No other kind of token survives a restore of the state.
       if ((await store.getToken(id))?.kind === 'api')
         await recordRevocation(store, { kind: 'token', name: id }, clock.now());
+      // The first pass leaves no join token after a crash, and the second none that was created meanwhile.
+      await deleteDependents(store, id);
       await store.deleteToken(id);
-      for (const session of await store.listTokens('session'))
-        if (session.parent === id) await store.deleteToken(session.id);
+      await deleteDependents(store, id);
     },
   };
+}
+
+async function deleteDependents(store: TokenRows, parent: string): Promise<void> {
+  for (const kind of ['join', 'link', 'session'] as const)
+    for (const row of await store.listTokens(kind))
+      if (row.parent === parent) await store.deleteToken(row.id);
+}
+
+/** The join token of a session belongs to the session's API token, if it has one. */
+async function createJoinToken(
+  store: TokenRows,
+  clock: Clock,
+  { host, validFor, creator }: JoinTokenRequest,
+): Promise<NewToken> {
+  const request = { kind: 'join', name: `join ${host}`, role: host, validFor } as const;
+  if (creator === undefined) return create(store, clock, request);
+  const parent = (await store.getToken(creator))?.parent ?? creator;
+  const made = await create(store, clock, { ...request, parent });
+  // A revocation that ran meanwhile may not have seen the new token.
+  if ((await store.getToken(parent)) !== null) return made;
+  await store.deleteToken(made.id);
+  throw unknown('api');
 }
 
 async function create(
@@ -157,7 +186,7 @@ async function join(
   clock: Clock,
   token: string,
   host: string,
-): Promise<{ readonly id: string }> {
+): Promise<Pick<TokenRow, 'id' | 'parent'>> {
   const row = await find(store, token, 'join');
   if (row.usedAt !== null) throw used('join');
   if (isExpired(row, clock)) throw expired('join');
@@ -169,7 +198,7 @@ async function join(
     );
   }
   if (!(await store.useToken(row.id, clock.now()))) throw used('join');
-  return { id: row.id };
+  return { id: row.id, ...(row.parent !== undefined && { parent: row.parent }) };
 }
 
 async function find(store: TokenRows, token: string, kind: TokenRow['kind']): Promise<TokenRow> {

@@ -59,7 +59,7 @@ export interface ApiDeps {
   readonly provider: MongoDBProvider;
   readonly signIn?: SignInOptions | undefined;
   /** A one-time join token for a host name or `*`, with the agent's connection settings. */
-  readonly createJoinToken: (host: string, ttlMillis: number) => Promise<JoinInvitation>;
+  readonly createJoinToken: (host: string, ttlMillis: number, creator?: string) => Promise<JoinInvitation>;
   readonly tokens: Tokens;
   /** Absent unless a Zerops project is configured. */
   readonly zerops?: { readonly namespaces: readonly string[]; readProject(): Promise<void> } | undefined;

@@ -14,6 +14,7 @@ import { fleetRoutes } from './features/fleet/routes.ts';
 import { healthRoutes } from './features/health/routes.ts';
 import { historyRoutes } from './features/history/routes.ts';
 import { incidentRoutes } from './features/incidents/routes.ts';
+import { lockOutRoutes } from './features/lockOut/routes.ts';
 import { maintenanceRoutes } from './features/maintenance/routes.ts';
 import { mcpRoutes } from './features/mcp/routes.ts';
 import { McpSessions } from './features/mcp/sessions.ts';
@@ -45,6 +46,7 @@ export function apiRoutes(
     ...mcpRoutes(deps, mcp),
     ...tokenRoutes(deps),
     ...sessionRoutes(deps),
+    ...lockOutRoutes(deps),
     ...auditRoutes(deps),
     ...secretRoutes(deps),
     ...connectionRoutes(deps),

@@ -273,10 +273,11 @@ function apiDeps(
     ...(options.mcpInstaller && {
       mcp: installOnDemand(options.mcpInstaller, engine.informer, controlPlane),
     }),
-    createJoinToken: async (host, ttlMillis) => {
-      const made = await tokens.createJoinToken({ host, validFor: ttlMillis });
+    createJoinToken: async (host, ttlMillis, creator) => {
+      const made = await tokens.createJoinToken({ host, validFor: ttlMillis, creator });
       const expiresAt = new Date(made.expiresAt ?? 0).toISOString();
       return {
+        id: made.id,
         token: made.token.reveal(),
         expiresAt,
         urls: controlPlane.agentUrls,

@@ -20,7 +20,11 @@ export async function readAudit(db: Db, query: AuditQuery): Promise<readonly Sto
   if (query.since !== undefined) select = select.where('at', '>=', query.since);
   if (query.until !== undefined) select = select.where('at', '<', query.until);
   if (query.beforeSeq !== undefined) select = select.where('seq', '<', query.beforeSeq);
-  return await select.orderBy('seq', 'desc').limit(query.limit).execute();
+  return await select
+    .orderBy('seq', 'desc')
+    .limit(query.limit)
+    .offset(query.offset ?? 0)
+    .execute();
 }
 
 /** Returns the record's `seq`. */

@@ -8,6 +8,7 @@ import { IdentityContext, signOut, useCan, useIdentity } from './api/session.ts'
 import { Hosts } from './hosts/Hosts.tsx';
 import { Incidents } from './incidents/Incidents.tsx';
 import logo from './logo.svg';
+import { Access } from './pages/Access.tsx';
 import { Audit } from './pages/Audit.tsx';
 import { Fleet } from './pages/Fleet.tsx';
 import { Notifications } from './pages/Notifications.tsx';
@@ -45,6 +46,7 @@ const VIEWS: Readonly<Record<ConsoleRoute, (params: Params) => ReactNode>> = {
   '/hosts': () => <Hosts />,
   '/notifications': () => <Notifications />,
   '/production': () => <Production />,
+  '/access': () => <Access />,
   '/tokens': () => <Tokens />,
   '/audit': () => <Audit />,
 };
@@ -101,9 +103,16 @@ function Header(): ReactNode {
   const administers = useCan('admin');
   const leave = useRequest(signOut);
   const section =
-    ['/incidents', '/storages', '/hosts', '/notifications', '/production', '/tokens', '/audit'].find((path) =>
-      location.startsWith(path),
-    ) ?? '/';
+    [
+      '/incidents',
+      '/storages',
+      '/hosts',
+      '/notifications',
+      '/production',
+      '/access',
+      '/tokens',
+      '/audit',
+    ].find((path) => location.startsWith(path)) ?? '/';
   const link = (href: string, text: string): ReactNode => (
     <Link href={href} aria-current={href === section ? 'page' : undefined}>
       {text}
@@ -122,6 +131,7 @@ function Header(): ReactNode {
         {seesHosts && link('/hosts', 'Hosts')}
         {administers && link('/notifications', 'Notifications')}
         {administers && link('/production', 'Checklist')}
+        {administers && link('/access', 'Access')}
         {administers && link('/tokens', 'Tokens')}
         {role === 'admin' && link('/audit', 'Audit')}
       </Tabs>

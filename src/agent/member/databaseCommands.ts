@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
 import { admin, type CommandContext, tryLogin } from '../core/database/commandContext.ts';
-import { internalLogin, mayHaveHappened, refusal } from '../core/database/mongo.ts';
+import { endpointOf, internalLogin, mayHaveHappened, refusal } from '../core/database/mongo.ts';
 import { findFork } from '../features/backup/archive/fork.ts';
 import { linkHistory } from '../features/backup/archive/link.ts';
 import { runBackupDatabaseCommand } from '../features/backup/methods.ts';
@@ -58,6 +58,9 @@ export async function runCommand(
     // A client whose first try found nobody never works again: where the server did not answer the next try has a new one.
     const answered = outcome.kind === 'done' || (outcome.kind === 'refused' && outcome.code !== null);
     if (!answered) context.clients.clear();
+    // The driver does not log a connection in again after the server has logged it out.
+    else if (outcome.kind === 'refused' && outcome.class === 'credentials' && 'as' in command)
+      context.clients.discard(endpointOf(context.config), command.as ?? null);
     return outcome;
   } finally {
     cancel();

@@ -61,6 +61,12 @@ export async function answerMonitor(
       return diagnostics.currentOps(query.internal);
     case 'killOp':
       return diagnostics.killOp(query.id, query.login);
+    case 'users':
+      return diagnostics.users();
+    case 'logOut':
+      return diagnostics.logOut(query.users);
+    case 'endSessions':
+      return diagnostics.endSessions(query.users, query.login).then(() => ({}));
     case 'log':
     case 'logRange': {
       const { log } = layout.service(query.serviceId);

@@ -26,13 +26,17 @@ export class CliCommand extends Command {
   }
 
   /** Adds the common options. As in kubectl, they can also precede the subcommand. */
-  commonOptions(): this {
-    return this.optionsGroup(COMMON)
+  commonOptions({ token = true } = {}): this {
+    this.optionsGroup(COMMON)
       .option('-n, --namespace <name>', 'namespace (default: BELAY_NAMESPACE, or "default")')
       .addOption(outputOption())
-      .option('--server <url>', 'control plane URL (default: BELAY_SERVER, or the one started by belay up)')
-      .option('--token <token>', 'API token (prefer BELAY_TOKEN: flags are visible in the process list)')
-      .option('--ca-file <file>', 'CA certificate to verify the control plane (default: BELAY_CA_FILE)')
+      .option('--server <url>', 'control plane URL (default: BELAY_SERVER, or the one started by belay up)');
+    if (token)
+      this.option('--token <token>', 'API token (prefer BELAY_TOKEN: flags are visible in the process list)');
+    return this.option(
+      '--ca-file <file>',
+      'CA certificate to verify the control plane (default: BELAY_CA_FILE)',
+    )
       .option('--no-color', 'disable coloured output (or set NO_COLOR)')
       .option('-q, --quiet', 'suppress progress and warnings')
       .optionsGroup('Options:');
@@ -124,6 +128,8 @@ const WITHOUT_NAME_OUTPUT: ReadonlySet<string> = new Set([
   'token create',
   'console',
   'audit',
+  'access',
+  'lock-out',
 ]);
 
 /** Refuses `-o name` where it would be ignored. */

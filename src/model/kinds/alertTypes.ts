@@ -45,6 +45,7 @@ const ALERTS = {
   CertificateExpiring: ['warning', 'CertificateExpiring', 0, 'certificate expiring', 'no certificate is near its expiry'],
   CriticalAdvisory: ['warning', 'CriticalAdvisory', 0, 'build with a known fault', 'the build has no critical advisory that is not acknowledged'],
   UnsafeSetting: ['warning', 'UnsafeSetting', 0, 'unsafe setting from an earlier release', 'no unsafe setting of an earlier release is left'],
+  NewAdministrator: ['warning', 'NewAdministrator', 0, 'undeclared administrator', 'the user was declared, locked out or dropped, or has been reported for seven days'],
   DataAtRisk: ['critical', 'DataAtRisk', 0, 'data at risk', 'no deletion in Kubernetes is pending'],
   DataMissing: ['critical', 'DataMissing', 0, 'data missing', 'the earlier data was restored, or its loss was accepted'],
   OriginalRunning: ['critical', 'OriginalRunning', 0, 'the original is running too', 'the original shows no sign of running'],

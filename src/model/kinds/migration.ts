@@ -230,3 +230,6 @@ export function migrationChange(
     warnings: hasOtherSelection ? [{ path: 'spec.migration', message, once: true }] : [],
   };
 }
+
+/** The user in `admin` that writes the copy. It exists until the cutover. */
+export const COPY_USER = '__belay_migration';

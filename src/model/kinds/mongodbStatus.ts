@@ -494,6 +494,12 @@ export const mongodbStatusSchema = z.strictObject({
   backup: backupSummarySchema
     .optional()
     .describe('Backups and point-in-time recovery; absent without spec.backup.'),
+  undeclaredUsers: z
+    .array(z.string())
+    .optional()
+    .describe(
+      'Up to 20 users that exist in MongoDB without a MongoDBUser, like db.username. Administrators come first.',
+    ),
   dataAccess: z
     .strictObject({
       server: z.string().describe('Program that serves the MCP endpoints.'),

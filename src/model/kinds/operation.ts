@@ -59,6 +59,10 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
     type: z.literal('RotateUsers').describe(TYPE_TEXT),
     ...target,
     users: z.array(someText()).default([]).describe('System users to include; all if empty.'),
+    endConnections: z
+      .boolean()
+      .optional()
+      .describe('Also log out the clients that are connected as these system users.'),
   }),
   z.strictObject({
     type: z.literal('RotateTLS').describe(TYPE_TEXT),

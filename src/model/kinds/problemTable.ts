@@ -239,6 +239,7 @@ const CERTIFICATE = { source: 'TLSCertificate', alert: 'CertificateExpiring', de
 // biome-ignore format: one row for each code
 const OTHER_FAULTS = group({ source: 'List', category: 'Security', severity: 'warning' }, {
   AgentSilent: ["A member's agent is not connected while the database needs it.", { category: 'Availability', reason: 'AgentNotConnected' }],
+  NewAdministrator: ['A user with administrative roles and without a MongoDBUser has appeared in the last seven days.', { event: true, alert: 'NewAdministrator', delay: 0 }],
   BackupMemberAhead: ['Only the member of a backups-only adoption is left, and its oplog ends after the archive.', { category: 'Backup' }],
   RestoreOverdue: ['One step of a restore has kept the database down for two minutes.', { ...OUTAGE, category: 'Availability', delay: 30 * SECOND }],
   HistoryGrowing: ['A disk fills with oplog and old versions of documents, because the commit point has stalled.', { category: 'Disk', severity: 'critical', event: true, alert: 'DiskFilling', delay: 0 }],

@@ -9,6 +9,9 @@ export const restrictionsSchema = z.array(
   }),
 );
 
+/** An authentication restriction that no client can meet. */
+export const NOWHERE = [{ clientSource: ['0.0.0.0/32'] }];
+
 const resourceSchema = z.strictObject({
   db: z.string().optional().describe('Database; empty for all.'),
   collection: z.string().optional().describe('Collection; empty for all.'),

@@ -18,6 +18,8 @@ export function userRules(document: Loose): { problems: Problem[]; warnings: Pro
       message: `${username} is reserved for a Belay system user; choose another name`,
     });
   }
+  if (username !== username.trim())
+    problems.push({ path: 'spec.username', message: 'must not begin or end with a space' });
   if (username.includes('\0'))
     problems.push({ path: 'spec.username', message: 'must not contain a NUL character' });
   if (/\p{Surrogate}/u.test(username))

@@ -11,6 +11,7 @@ import { memberKey } from '../../maintenance/availability/index.ts';
 import { PLACEMENT_ANNOTATION, type Risk, risksOf, UPGRADE_ANNOTATION } from '../../model/kinds/risk.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
+import { newAdministratorProblems, undeclaredStatus } from '../plan/changes/users/undeclared.ts';
 import { withPatch } from '../plan/core/activity/patch.ts';
 import { withLeavingShards } from '../plan/core/activity/shardRemoval.ts';
 import type { Plan, Step, StepResult } from '../plan/core/decisions.ts';
@@ -153,6 +154,7 @@ function report(
     ...recordProblems(plannerInput, object.results),
     ...predictedProblems(plannerInput, predicted),
     ...originalProblems(desired.name, object.results?.original),
+    ...newAdministratorProblems(desired, object.results),
     ...problemsOf('SpecWarning', warningsOf(object)),
     ...problemsOf('UserNotReady', userWarnings(observation.userObjects, state)),
   ];
@@ -189,6 +191,7 @@ function report(
       }),
       ...completedChanges(desired, is, was, now),
       ...drillSummary(object.results),
+      ...undeclaredStatus(object.results),
     },
     events,
     others: [

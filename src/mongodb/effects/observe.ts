@@ -195,7 +195,7 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
   for (const user of deps.userIndex.of(object.metadata)) {
     const fingerprint = deps.userSecrets.known(user);
     if (fingerprint === undefined) return null;
-    parts.push(user, fingerprint);
+    parts.push(user, fingerprint, deps.userIndex.lockOutOf(user));
   }
   return parts;
 }

@@ -247,6 +247,10 @@ function clustersOf(change: AgentChange, places: PlacementIndex): Iterable<strin
 function wakeForUsers(engine: Engine, userIndex: UserIndex, change: ObjectChanged): void {
   const object = change.after ?? change.before;
   if (isKind(object, 'MongoDBUser') && needsReconcile(change)) wakeCluster(engine, object);
+  if (isKind(object, REVOCATION_KIND) && object.spec.lockedOut !== undefined) {
+    const [namespace = '', name = ''] = object.spec.database?.split('/') ?? [];
+    for (const user of userIndex.of({ namespace, name })) wakeCluster(engine, user);
+  }
   if (object?.kind !== 'MongoDB' || (change.before !== null && change.after !== null)) return;
   for (const user of userIndex.of(object.metadata)) engine.wake('MongoDBUser', user.metadata.uid);
 }

@@ -12,6 +12,7 @@ import type { Store } from '../../engine/store.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 import type { Tokens } from '../../security/tokens.ts';
 import { type Address, listenError } from '../core/address.ts';
+import type { AuditLog } from './auditLog.ts';
 import { enrollHost } from './hostKeys.ts';
 import { listenerCertificate } from './listenerCertificate.ts';
 
@@ -36,24 +37,27 @@ export async function listenForAgents(
     readonly store: Store;
     readonly ca: ReplaceableAuthority;
     readonly tokens: Tokens;
+    readonly audit: AuditLog;
     readonly agents: AgentServer;
     readonly clock: Clock;
     readonly log: Log;
   },
 ): Promise<AgentListener> {
-  const { ca, tokens, agents } = parts;
+  const { ca, agents } = parts;
   const { server, port, close } = await openAgentPort(options, parts);
   const { host } = options.agentListen;
   const urls = options.agentUrls?.length
     ? options.agentUrls
     : [`https://${hostPort(isWildcard(host) ? hostname() : host, port)}`];
-  const join = createJoinHandler({
-    redeem: (token, name) => tokens.useJoinToken(token, name),
-    sign: async (name, csrPem) => ({ certificatePem: await enrollHost(parts, name, csrPem) }),
-    caPem: () => ca.caPem,
-    urls: () => urls,
+  server.on('request', (request, response) => {
+    const join = createJoinHandler({
+      redeem: (token, name) => redeem(parts, token, name, request.socket.remoteAddress ?? ''),
+      sign: async (name, csrPem) => ({ certificatePem: await enrollHost(parts, name, csrPem) }),
+      caPem: () => ca.caPem,
+      urls: () => urls,
+    });
+    void answer(request, response, ca.caPem, join);
   });
-  server.on('request', (request, response) => void answer(request, response, ca.caPem, join));
   agents.attachTo(server);
   return { urls, close };
 }
@@ -109,6 +113,30 @@ function closeServer(server: Server): Promise<void> {
 }
 
 // ── joining ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Uses a join token up, and audits the join or its refusal. The record's `regarding` is the token that created the join token. */
+async function redeem(
+  { tokens, audit }: { readonly tokens: Tokens; readonly audit: AuditLog },
+  token: string,
+  host: string,
+  address: string,
+): Promise<void> {
+  const entry = { api: 'rest', action: 'joinHost', address, target: `Host/${host}` } as const;
+  const { id, parent } = await tokens.useJoinToken(token, host).catch(async (failure: unknown) => {
+    const { retry, message } = asBelayError(failure);
+    if (retry === 'never') await audit.record({ ...entry, type: 'denial', actor: null, detail: message });
+    throw failure;
+  });
+  const detail = `with join token ${id}${parent === undefined ? '' : ` from token ${parent}`}`;
+  await audit.record({
+    ...entry,
+    type: 'change',
+    actor: `join ${host}`,
+    credential: id,
+    regarding: parent && `Token/${parent}`,
+    detail,
+  });
+}
 
 /** Handles the two requests that need no client certificate. */
 async function answer(

@@ -28,7 +28,7 @@ const ANONYMOUS_PER_ADDRESS = 60;
 const ANONYMOUS_TOTAL = 600;
 
 /** Removes pasted tokens and control characters, and bounds the size of a record. */
-const clean = (text: string, length = 300): string =>
+export const clean = (text: string, length = 300): string =>
   text
     .replace(/(belay_[a-z]+_[0-9a-f]{16})\.[\w-]+/g, '$1.***')
     .replace(/\p{Cc}/gu, ' ')

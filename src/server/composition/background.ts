@@ -6,6 +6,7 @@ import { scheduleDrills } from '../features/drills/schedule.ts';
 import { keepEvidence } from '../features/evidence/records.ts';
 import { startHistory } from '../features/history/start.ts';
 import { IncidentRecorder } from '../features/incidents/recorder.ts';
+import { watchUsers } from '../features/lockOut/userWatch.ts';
 import { DatabaseMetrics } from '../features/metrics/databases.ts';
 import { Notifier } from '../features/notifications/notifier.ts';
 import { collectIndexUse } from '../features/queries/useCollector.ts';
@@ -45,5 +46,6 @@ export function startBackgroundWork(
   scheduleDrills(deps);
   keepEvidence(deps);
   collectIndexUse(deps);
+  watchUsers(deps);
   resources.defer(startHistory(core, options.metricHistory !== false));
 }

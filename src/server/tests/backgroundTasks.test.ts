@@ -14,6 +14,7 @@ import type { StorageCommand } from '../../protocol/storageCommands.ts';
 import { readBackupsBack } from '../features/backups/readBack.ts';
 import { scheduleDrills } from '../features/drills/schedule.ts';
 import { watchDisks } from '../features/history/diskWatch.ts';
+import { watchUsers } from '../features/lockOut/userWatch.ts';
 import { collectIndexUse } from '../features/queries/useCollector.ts';
 import { cleanEarlierRecords } from '../features/recovery/earlierRecords.ts';
 import { watchOriginals } from '../features/recovery/originalWatch.ts';
@@ -45,18 +46,18 @@ function onStorage(rig: TaskRig, reply: (isFaulty: boolean, command: StorageComm
   Object.assign(rig.agents, { storage });
 }
 
-function onMonitor(rig: TaskRig, reply: object): void {
+function onMonitor(rig: TaskRig, reply: (isFaulty: boolean) => object): void {
   const monitor = async (_: string, { serviceId }: MemberRef) => {
     const isOwner = ({ status }: StoredObject<'MongoDB'>) =>
       status?.members?.some((each) => each.serviceId === serviceId);
-    await rig.read((await listAll(rig.store, 'MongoDB')).find(isOwner)!.metadata.name);
-    return reply;
+    return reply(await rig.read((await listAll(rig.store, 'MongoDB')).find(isOwner)!.metadata.name));
   };
   Object.assign(rig.agents, { monitor });
 }
 
 const READING = { after: '', readBytes: 0, remainingBytes: 0, totalBytes: 1, restored: [], keyFiles: {} };
 const DAMAGE = [{ key: 'pack', kind: 'damaged', message: 'its hash is wrong' }];
+const INTRUDER = { user: 'intruder', db: 'admin', roles: [], administrative: true, disabled: false };
 const INDEX = {
   ...{ namespace: 'shop.orders', name: '_id_', key: [['_id', 1]], collation: null, accesses: 1, since: 0 },
   ...{ unique: false, expires: false, partial: false, hidden: false, building: false },
@@ -136,7 +137,9 @@ const CASES: readonly Case[] = [
     add: (deps) => watchDisks(deps, false),
     prepare: async () => {},
     answer: (rig) => {
-      onMonitor(rig, { usage: { dataBytes: 1, keptBytes: 0, workBytes: 0, otherBytes: 0, collections: [] } });
+      onMonitor(rig, () => ({
+        usage: { dataBytes: 1, keptBytes: 0, workBytes: 0, otherBytes: 0, collections: [] },
+      }));
       const member = () => {
         const condition = rig.conditions.get('db0');
         const volume = { freeBytes: condition === 'healthy' ? GIB : 1, totalBytes: GIB };
@@ -151,9 +154,21 @@ const CASES: readonly Case[] = [
     task: 'index use',
     add: collectIndexUse,
     prepare: async () => {},
-    answer: (rig) => onMonitor(rig, { indexes: [INDEX], next: null }),
+    answer: (rig) => onMonitor(rig, () => ({ indexes: [INDEX], next: null })),
     hasFinding: async (rig, name) =>
       (await rig.store.loadState(`index-use/${(await rig.database(name)).metadata.uid}`)) !== null,
+  },
+  {
+    task: 'users',
+    add: watchUsers,
+    prepare: async () => {},
+    answer: (rig) => {
+      onMonitor(rig, (isFaulty) => ({ users: isFaulty ? [INTRUDER] : [], omitted: 0 }));
+      Object.assign(rig.agents, { member: () => ({ facts: { features: ['lockOut'] } }) });
+    },
+    hasFinding: async (rig, name) =>
+      (await rig.database(name)).results?.undeclaredUsers?.[0]?.newSince !== undefined,
+    isAlert: true,
   },
   {
     task: 'drill schedule',

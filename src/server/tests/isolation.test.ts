@@ -11,8 +11,8 @@ import { serveMaintenance } from '../grpc/server.ts';
 import { scopeOf } from '../http/authorize.ts';
 import { apiRoutes } from '../routes.ts';
 
-/** Routes that are neither reads nor confined by their path. Each needs a test of its own, here or in sessions.test.ts. */
-const CHECKED_BY_HANDLER = ['apply', 'createSignInLink', 'signIn', 'signOut'];
+/** Routes that are neither reads nor confined by their path. Each needs a test of its own, here or beside its handler. */
+const CHECKED_BY_HANDLER = ['apply', 'createSignInLink', 'lockOut', 'signIn', 'signOut'];
 /** Routes that take a project's agent key. They ignore tokens and sessions. */
 const AGENT_KEY_ROUTES = ['/agents/api/belay/v1/register'];
 const FOREIGN = /bank|ledger/;

@@ -18,8 +18,10 @@ export function Actions({ database }: DatabaseProps): ReactNode {
   const [deleting, setDeleting] = useState(false);
   const [rotating, setRotating] = useState(false);
   const mayRotateCa = useCan('admin') && spec.security.tls.mode !== 'disabled';
-  const item = (type: OperationType, title: string): ReactNode => (
-    <Menu.Item onClick={() => setJob({ title, kind: 'Operation', spec: { type } })}>{title}…</Menu.Item>
+  const item = (type: OperationType, title: string, fields = {}): ReactNode => (
+    <Menu.Item onClick={() => setJob({ title, kind: 'Operation', spec: { type, ...fields } })}>
+      {title}…
+    </Menu.Item>
   );
   const fcv = status?.featureCompatibilityVersion;
   const isBackupsOnly = isBackupsOnlySpec(spec);
@@ -32,6 +34,7 @@ export function Actions({ database }: DatabaseProps): ReactNode {
         <Menu.Dropdown>
           {item('Restart', isBackupsOnly ? "Restart Belay's member" : 'Rolling restart')}
           {!isBackupsOnly && item('RotateUsers', 'Rotate system passwords')}
+          {!isBackupsOnly && item('RotateUsers', 'Lock out the system users', { endConnections: true })}
           {!isBackupsOnly && item('RotateKeyfile', 'Rotate the keyfile')}
           {!isBackupsOnly && item('Compact', 'Compact')}
           {status?.balancer === 'on' && item('StopBalancer', 'Stop the balancer')}

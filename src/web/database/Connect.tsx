@@ -3,7 +3,9 @@ import { belay } from '../../base/commandLine.ts';
 import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
 import { useRequest } from '../api/action.ts';
 import { at, call, deleteObject, useRelated } from '../api/client.ts';
+import { useCan } from '../api/session.ts';
 import type { MongoDBUser } from '../api/types.ts';
+import { LockOutDialog } from '../pages/LockOut.tsx';
 import { Dialog, FormDialog } from '../ui/FormDialog.tsx';
 import {
   byUid,
@@ -65,11 +67,14 @@ const hasPassword = ({ spec }: MongoDBUser): boolean =>
 function Users({ database }: DatabaseProps): ReactNode {
   const { namespace } = database.metadata;
   const { edit, readPasswords } = useRights(database);
+  // Unlike the other changes, this one is also allowed for users that Kubernetes manages.
+  const mayLockOut = useCan('operator', namespace);
   const users = useRelated(database.metadata, 'MongoDBUser');
   const [adding, setAdding] = useState(false);
   const [deleting, setDeleting] = useState<MongoDBUser>();
   const [editing, setEditing] = useState<MongoDBUser>();
   const [resetting, setResetting] = useState<MongoDBUser>();
+  const [lockingOut, setLockingOut] = useState<MongoDBUser['metadata']>();
   const [reset, setReset] = useState<{ username: string; applied: boolean }>();
   const reveal = useRequest((user: string) =>
     call('POST namespaces/{ns}/mongodb/{name}/connection', { ...at(database.metadata), body: { user } }),
@@ -113,7 +118,7 @@ function Users({ database }: DatabaseProps): ReactNode {
                 </>
               ),
               Actions:
-                (edit || readPasswords) &&
+                mayLockOut &&
                 ((user) =>
                   user.metadata.namespace === namespace &&
                   !user.metadata.deletionTimestamp && (
@@ -127,6 +132,7 @@ function Users({ database }: DatabaseProps): ReactNode {
                       {edit && hasPassword(user) && (
                         <SmallButton onClick={() => setResetting(user)}>Reset password</SmallButton>
                       )}
+                      <SmallButton onClick={() => setLockingOut(user.metadata)}>Lock out</SmallButton>
                       {edit && <SmallButton onClick={() => setDeleting(user)}>Delete</SmallButton>}
                     </>
                   )),
@@ -159,6 +165,12 @@ function Users({ database }: DatabaseProps): ReactNode {
           user={resetting}
           onDone={(applied) => setReset({ username: resetting.spec.username, applied })}
           onClose={() => setResetting(undefined)}
+        />
+      )}
+      {lockingOut && (
+        <LockOutDialog
+          target={{ name: lockingOut.name, body: { namespace, users: [lockingOut.name] } }}
+          onClose={() => setLockingOut(undefined)}
         />
       )}
       {deleting && (

@@ -187,7 +187,8 @@ export function ResetPassword({
       onClose={onClose}
     >
       <div>
-        Open connections stay authenticated; new ones need the new password.
+        Open connections stay authenticated; new ones need the new password. To end them too, choose Lock out
+        instead.
         {source &&
           ` It replaces the value in the Secret ${source}, so update any file that defines that Secret.`}
       </div>

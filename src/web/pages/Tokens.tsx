@@ -8,6 +8,7 @@ import { useCan } from '../api/session.ts';
 import { Dialog, Field, FormDialog } from '../ui/FormDialog.tsx';
 import { NamespacesInput, namespacesOf } from '../ui/NamespacesInput.tsx';
 import { Ago, Card, Copyable, Empty, Loaded, PageHeader, Pill, SmallButton, Table } from '../ui/parts.tsx';
+import { TokenReport } from './LockOut.tsx';
 
 type Token = Reply<'GET tokens'>['items'][number];
 
@@ -144,6 +145,7 @@ function TokenList({
           onClose={() => setRevoking(undefined)}
         >
           {children}
+          <TokenReport id={revoking.id} />
         </FormDialog>
       )}
     </Card>

@@ -245,6 +245,28 @@ test('an operator sees no tokens or destinations, and is signed out when its tok
   errors.push(...errors.splice(0).filter((error) => !error.includes('status of 401')));
 });
 
+test('the page Access locks out a token, and the user with the password that it has read', {
+  timeout: LONG,
+}, async () => {
+  const body = { name: 'laptop', role: 'admin' };
+  const { token } = await stack.server.api.request<{ token: string }>('POST', '/api/v1/tokens', { body });
+  const uri = await paste('belay connect orders --user orders-app --print', { BELAY_TOKEN: token });
+  await page.getByRole('link', { name: 'Access' }).click();
+  await button('Lock out', row('laptop')).click();
+  await sees(/it read the password of orders-app/);
+  await dialog()
+    .getByLabel(/Also replace these passwords/)
+    .check();
+  await sees(/orders-app would get a new password/);
+  await check('lock-out');
+  await button('Lock out', dialog()).click();
+  await sees(/orders-app has a new password, and its connections have ended/);
+  await button('Done', dialog()).click();
+  await check('access');
+  expect(await row('laptop').count()).toBe(0);
+  expect(await paste('belay connect orders --user orders-app --print')).not.toBe(uri);
+});
+
 test('a destination is added and tested, and shows a failing delivery', { timeout: LONG }, async () => {
   await page.getByRole('link', { name: 'Notifications' }).click();
   await button('Add destination').click();

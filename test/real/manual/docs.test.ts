@@ -13,6 +13,7 @@ import { commandsOf } from '../../support/markdown.ts';
 import {
   ADOPT,
   BACKUPS_ONLY,
+  BREAK_IN,
   DISASTER_RECOVERY,
   expectCommandsToRun,
   expectPageToRun,
@@ -40,6 +41,7 @@ test.for(
         WATCH,
         ADOPT,
         BACKUPS_ONLY,
+        BREAK_IN,
         MIGRATE,
         RESTORE,
         SITES_TUTORIAL,

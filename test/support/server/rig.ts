@@ -107,12 +107,17 @@ export async function makeApi(
     clock: rig.clock,
     log,
     provider: control.provider.provider,
-    createJoinToken: async (host, validFor) => ({
-      token: (await tokens.createJoinToken({ host, validFor: validFor || HOUR })).token.reveal(),
-      expiresAt: new Date(rig.clock.now() + validFor).toISOString(),
-      urls: ['https://plane:7718'],
-      caFingerprint: 'sha256:00',
-    }),
+    createJoinToken: async (host, validFor, creator) => {
+      const { id, token } = await tokens.createJoinToken({ host, validFor: validFor || HOUR, creator });
+      const expiresAt = new Date(rig.clock.now() + validFor).toISOString();
+      return {
+        id,
+        token: token.reveal(),
+        expiresAt,
+        urls: ['https://plane:7718'],
+        caFingerprint: 'sha256:00',
+      };
+    },
     tokens,
     audit: openAuditLog({ store: rig.store, clock: rig.clock, log }),
     maintenance,

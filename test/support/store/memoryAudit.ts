@@ -17,6 +17,7 @@ export const filterAudit = (
     .filter(({ at }) => at >= (query.since ?? -Infinity) && at < (query.until ?? Infinity))
     .filter(({ seq }) => seq < (query.beforeSeq ?? Infinity))
     .reverse()
+    .slice(query.offset)
     .slice(0, query.limit);
 
 export function trimMemoryAudit(records: Map<string, StoredAuditRecord>, keep: number): void {

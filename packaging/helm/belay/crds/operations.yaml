@@ -55,6 +55,7 @@ spec:
                   description: System users to include; all if empty.
                   type: array
                   items: {type: string, minLength: 1}
+                endConnections: {description: Also log out the clients that are connected as these system users., type: boolean}
                 version: {description: Target version as "X.Y". Defaults to the running release series., type: string}
                 acknowledge: {description: "Must be LoseUnreplicatedWrites, to acknowledge that writes that reached only the lost members are discarded.", type: string}
                 reason: {description: Reason for overriding the maintenance windows. Required unless end is true., type: string, minLength: 1}

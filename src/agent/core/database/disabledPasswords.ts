@@ -1,5 +1,7 @@
 /** Disables passwords that restored data would bring back. The control plane then sets the current ones. */
-import type { MongoClient } from 'mongodb';
+import { isDeepStrictEqual } from 'node:util';
+import type { Document, MongoClient } from 'mongodb';
+import { NOWHERE } from '../../../model/kinds/role.ts';
 
 const KEY_BYTES = { 'SCRAM-SHA-1': 20, 'SCRAM-SHA-256': 32 };
 const zeros = (bytes: number): string => Buffer.alloc(bytes).toString('base64');
@@ -29,3 +31,11 @@ export const disablePasswords = (
       }),
       { writeConcern: { w: 1 } },
     );
+
+/** Whether a document of `admin.system.users` allows no login. */
+export const isDisabled = ({ credentials = {}, authenticationRestrictions }: Document): boolean =>
+  isDeepStrictEqual(authenticationRestrictions, NOWHERE) ||
+  (credentials.external !== true &&
+    Object.entries(KEY_BYTES).every(
+      ([mechanism, bytes]) => (credentials[mechanism]?.storedKey ?? zeros(bytes)) === zeros(bytes),
+    ));

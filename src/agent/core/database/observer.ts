@@ -386,7 +386,9 @@ export class Observer {
       ? this.#reader.readRouter(seen, client)
       : this.#reader.readMember(seen, client, config.role));
     if (login === 'valid') return this.#reader.readClusterAuthMode(seen, client);
-    seen.authenticated = false;
+    // A rotation can end the connection, and then the next password works.
+    if (config.nextMonitor !== null && !this.#triedNext) this.#refreshAgain = true;
+    else seen.authenticated = false;
     this.#logOut();
   }
 

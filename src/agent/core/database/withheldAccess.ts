@@ -4,6 +4,7 @@
  */
 import type { Document, MongoClient } from 'mongodb';
 import { MAJORITY, ROLE_EXISTS, unless } from '../../../driver/command.ts';
+import { NOWHERE } from '../../../model/kinds/role.ts';
 
 /** The prefix of a role in `admin` that holds the roles of one user, whose `db.name` follows. */
 const HOLDER = 'belayWithheld:';
@@ -54,8 +55,6 @@ export async function returnRoles(client: MongoClient): Promise<void> {
   }
 }
 
-/** An authentication restriction that no client can meet. */
-const NOWHERE = [{ clientSource: ['0.0.0.0/32'] }];
 const KEPT = 'belayWithheldRestrictions';
 
 /**

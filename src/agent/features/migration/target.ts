@@ -5,11 +5,11 @@ import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { Secret } from '../../../base/secret.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
 import { timeLimit, USER_NOT_FOUND, unless } from '../../../driver/command.ts';
+import { COPY_USER } from '../../../model/kinds/migration.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { MigrationJob } from '../../../protocol/migration.ts';
 import { dropClient, memberEndpoint, openClient } from '../../core/database/mongo.ts';
 
-const COPY_USER = '__belay_migration';
 /** `restore` passes the write block, and `clusterManager` shards collections. */
 const COPY_ROLES = [
   'readWriteAnyDatabase',

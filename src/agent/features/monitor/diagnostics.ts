@@ -10,6 +10,7 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import { namesIn } from '../../../collections/liveCatalog.ts';
 import { codeOf } from '../../../driver/command.ts';
 import type { CollationUse } from '../../../model/mongodb/collation.ts';
+import type { LoggedOutUser, LogOutRequest, UserList } from '../../../protocol/access.ts';
 import type { CopySpace, SwapRisk } from '../../../protocol/copySpace.ts';
 import {
   type CollectionFiles,
@@ -41,12 +42,14 @@ import { estimateBenefit, SAMPLE_TIME } from './indexBenefit.ts';
 import { IndexEstimates } from './indexEstimates.ts';
 import { IndexHistory } from './indexHistory.ts';
 import { readIndexes, readShardKeys } from './indexUsage.ts';
+import { endSessions, logOut } from './logOut.ts';
 import { SlowLog } from './slowLog.ts';
 import { markTimeSeries } from './timeSeries.ts';
+import { readUsers } from './users.ts';
 
 /** Below the control plane's timeout, so that a hung member is not taken for a hung agent. */
 const ANSWER_WITHIN: Millis = 3.5 * SECOND;
-/** How long a kill waits for the operation to end. */
+/** How long a kill waits for the operation to end, or a log-out for its replication. */
 const END_WITHIN: Millis = 2 * SECOND;
 /** How long a shutdown waits for the index counters. */
 const FINAL_READ: Millis = 2 * SECOND;
@@ -235,6 +238,30 @@ export class Diagnostics {
     );
   }
 
+  users(): Promise<UserList> {
+    return this.#run(
+      (config) => [internalLogin(config)],
+      ({ client }) => readUsers(client),
+    );
+  }
+
+  /** Uses the members' own credentials, because an intruder may have changed those of the system users. */
+  logOut(users: readonly LogOutRequest[]): Promise<readonly LoggedOutUser[]> {
+    return this.#run(
+      (config) => [internalLogin(config)],
+      ({ client }) => logOut(client, users),
+    );
+  }
+
+  endSessions(users: readonly LoggedOutUser[], login: Login | null): Promise<void> {
+    const { clock } = this.#options;
+    const deadline = clock.now() + END_WITHIN;
+    return this.#run(
+      (config) => [login ?? internalLogin(config)],
+      (server) => endSessions(server, users, clock, deadline),
+    );
+  }
+
   close(): void {
     this.#closed = true;
     this.slowLog.close();
@@ -269,10 +296,12 @@ export class Diagnostics {
     const isRouter = config.product === 'mongos';
     const attempt = ([login, ...others]: readonly Login[]): Promise<T> =>
       work({ client: this.#clients.get(endpointOf(config), login ?? null), process, isRouter, config }).catch(
-        (failure) =>
-          LOGIN_REFUSED.includes(codeOf(failure)) && others.length > 0
-            ? attempt(others)
-            : Promise.reject(failure),
+        (failure) => {
+          if (!LOGIN_REFUSED.includes(codeOf(failure))) throw failure;
+          // The driver does not log a connection in again.
+          this.#clients.discard(endpointOf(config), login ?? null);
+          return others.length > 0 ? attempt(others) : Promise.reject(failure);
+        },
       );
     try {
       return await bounded(this.#options.clock, attempt(logins(config)), within);

@@ -1,11 +1,13 @@
 /** `belay console`, `belay audit` and `belay token`. */
 
+import { tokenLines } from '../../../api/lockOutText.ts';
 import type { Role } from '../../../base/access.ts';
+import { belay } from '../../../base/commandLine.ts';
 import type { Millis } from '../../../base/units.ts';
 import { formatGrants } from '../../../security/grants.ts';
-import { type Context, inform, printData, structured, targetOf } from '../../core/context.ts';
+import { type Context, inform, printData, structured, targetOf, warn } from '../../core/context.ts';
 import { type Options, text } from '../../core/options.ts';
-import { age, table } from '../../core/output.ts';
+import { age, inLine, table } from '../../core/output.ts';
 import { timestampOf } from '../../core/time.ts';
 
 export async function consoleLink(context: Context): Promise<void> {
@@ -87,6 +89,20 @@ export async function listTokens(context: Context, sessions: boolean): Promise<v
 
 /** `belay token revoke`. */
 export async function revokeToken(context: Context, id: string): Promise<void> {
-  await context.client.call('DELETE tokens/{id}', { params: { id } });
-  context.terminal.out(context.output === 'name' ? id : `token ${id} revoked`);
+  const { client, terminal } = context;
+  // The token may be the caller's own, so this comes first. Its failure must not keep the token valid.
+  const plan = await client
+    .call('POST lock-outs', { body: { tokens: [id] }, query: { dryRun: 'true' } })
+    .catch(() => null);
+  await client.call('DELETE tokens/{id}', { params: { id } });
+  terminal.out(context.output === 'name' ? id : `token ${id} revoked`);
+  const [token] = plan?.tokens ?? [];
+  if (token === undefined)
+    return warn(context, `to see what it has read and created: ${belay(null, 'lock-out', '--token', id)}`);
+  for (const line of tokenLines(token, false).slice(1)) inform(context, inLine(line));
+  if (token.secrets.some(({ user }) => user !== undefined))
+    inform(
+      context,
+      `to replace these passwords: ${belay(null, 'lock-out', '--token', id, '--replace-secrets')}`,
+    );
 }

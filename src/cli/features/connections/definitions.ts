@@ -1,7 +1,7 @@
 /** Declares `belay connect` and `belay reset-password`. */
 
 import type { CliCommand } from '../../core/command.ts';
-import { text } from '../../core/options.ts';
+import { flag, text } from '../../core/options.ts';
 
 export function passwordCommand(program: CliCommand): void {
   program
@@ -10,8 +10,14 @@ export function passwordCommand(program: CliCommand): void {
       '--password-file <file>',
       'file with the password, or - for standard input (default: generate one)',
     )
+    .option('--end-connections', "also log out the user's open connections")
     .run(async (c, o, user) =>
-      (await import('./password.ts')).resetPassword(c, user, text(o, 'passwordFile')),
+      (await import('./password.ts')).resetPassword(
+        c,
+        user,
+        text(o, 'passwordFile'),
+        flag(o, 'endConnections'),
+      ),
     );
 }
 

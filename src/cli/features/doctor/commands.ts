@@ -14,7 +14,14 @@ import { fixLines, resultLine } from '../../core/display/findings.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { switchedOff, tasksOf } from '../maintenance/commands.ts';
 import { inMaintenance } from '../maintenance/display.ts';
-import { databaseFindings, hostFindings, isRefusal, taskFindings, updateFindings } from './findings.ts';
+import {
+  databaseFindings,
+  hostFindings,
+  isRefusal,
+  taskFindings,
+  updateFindings,
+  userFindings,
+} from './findings.ts';
 
 /** The data directory of the system services, and of a container. */
 const SERVICE_DATA = '/var/lib/belay';
@@ -148,6 +155,7 @@ async function server(context: Context): Promise<readonly Finding[]> {
       ...hostFindings(hosts),
       ...databaseFindings(databases),
       ...updateFindings(databases),
+      ...userFindings(databases),
       ...taskFindings(await tasksOf(context), context.now()),
       ...(await disconnectedHostFindings(context, disconnected)),
     ];

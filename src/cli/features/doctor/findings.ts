@@ -108,3 +108,17 @@ export function updateFindings(databases: readonly ApiObject[]): readonly Findin
     return [warning('version', message, fix)];
   });
 }
+
+/** One finding for each database with undeclared users. Only a new administrator is a warning. */
+export const userFindings = (databases: readonly ApiObject[]): readonly Finding[] =>
+  databases.flatMap((database): readonly Finding[] => {
+    const { namespace, name } = database.metadata;
+    const { undeclaredUsers, problems = [] } = statusOf(database);
+    if (undeclaredUsers === undefined) return [];
+    const message = inLine(
+      `${namespace}/${name} has users that no MongoDBUser declares: ${formatList(undeclaredUsers)}`,
+    );
+    return problems.some(({ code }) => code === 'NewAdministrator')
+      ? [warning('users', `${message}; there is a new administrator among them`, belay(namespace, 'access'))]
+      : [passed('users', message)];
+  });

@@ -36,7 +36,7 @@ test('completes subcommands, kinds, object names, options and option values', as
   expect(await complete('-n', 'prod', 'get', 'mongodb', '')).toEqual(['events']);
   expect(await complete('connect', '')).toEqual(['audit', 'orders']);
   expect(await complete('get', 'mongodb', '-o', 'j')).toEqual(['json']);
-  expect(await complete('token', '')).toEqual(['create', 'list', 'revoke']);
+  expect(await complete('token', '')).toEqual(['create', 'list', 'confirm', 'revoke']);
   expect(await complete('token', 'create', 'x', '--role', 'o')).toEqual(['operator']);
   expect(await complete('wait', 'mongodb', 'orders', '--for', 'R')).toEqual(['Ready']);
   expect(await complete('delete', 'mongodb', 'orders', '--keep-v')).toEqual(['--keep-volumes']);

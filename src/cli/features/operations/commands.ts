@@ -60,12 +60,19 @@ export async function requestOperation(
   }
   if (mayKillPrimary(spec)) await warnOfLostWrites(context, name, spec);
   const requested = await context.client.call(CREATE, requestFor(context, name, spec));
+  if (spec.type === 'RotateUsers' && !spec['endConnections']) noteOpenConnections(context, name, spec);
   if (!options.wait) {
     await show(context, requested, 'requested');
     return inform(context, hint(requested));
   }
   inform(context, `operations/${requested.metadata.name} requested`);
   await showResult(context, await followed(context, requested.metadata.name, options.timeout), 'Succeeded');
+}
+
+function noteOpenConnections(context: Context, name: string, { users }: OperationSpec): void {
+  const selected = (users as readonly string[]).flatMap((user) => ['--user', user]);
+  const command = belay(context.namespace, 'rotate', 'users', name, ...selected, '--end-connections');
+  inform(context, `open connections stay logged in after a rotation; to end them: ${command}`);
 }
 
 const mayKillPrimary = ({ type, members }: OperationSpec): boolean =>

@@ -187,7 +187,9 @@ function rotateCommands(program: CliCommand): void {
   const rotate = program.command('rotate').description('rotate passwords, certificates or keys');
   operation(rotate, 'RotateUsers', 'users <name>', "rotate the system users' passwords", (o) => ({
     users: list(o, 'user'),
+    endConnections: o['endConnections'],
   }))
+    .option('--end-connections', 'also log out the clients that are connected as these users')
     .option('--user <name>', 'limit the operation to this name (repeatable)', collect, [])
     .examples('belay rotate users orders', 'belay rotate users orders --user clusterMonitor');
   operation(rotate, 'RotateTLS', 'tls <name>', 'rotate member certificates, one member at a time').examples(

@@ -221,6 +221,7 @@ const detailFields = (status: AnyStatus, summary: Summary | null, now: number): 
   ...migrationFields(status),
   ['Connect', status.connectionString],
   ['Public', status.publicConnectionString],
+  ['Undeclared', status.undeclaredUsers && `users ${formatList(status.undeclaredUsers)}; see: belay access`],
   [
     'Update',
     manualUpdate(status) && `MongoDB ${status.newerVersion} can be installed; set spec.version to upgrade`,

@@ -1,5 +1,6 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { usage } from '../../../base/error.ts';
+import { formatList } from '../../../base/units.ts';
 import { getObject, listAll, locate, objectPath } from '../../core/connection/client.ts';
 import {
   type ApiKind,
@@ -10,7 +11,7 @@ import {
   structured,
   targetsOf,
 } from '../../core/context.ts';
-import { asText, painter, table, type Widths } from '../../core/output.ts';
+import { asText, inLine, painter, table, type Widths } from '../../core/output.ts';
 import { rowsOf } from './rows.ts';
 
 export interface GetOptions {
@@ -42,8 +43,10 @@ export async function get(context: Context, words: readonly string[], options: G
   }
   const target = await targetsOf(words);
   if (options.watch) return watch(context, target, options);
-  if (target.names.length === 0)
-    return print(context, [await listObjects(context, target.kind, options)], options, false);
+  if (target.names.length === 0) {
+    await print(context, [await listObjects(context, target.kind, options)], options, false);
+    return target.kind.kind === 'MongoDBUser' ? noteUndeclared(context, options) : undefined;
+  }
   const objects: ApiObject[] = [];
   for (const name of target.names)
     objects.push(
@@ -61,6 +64,22 @@ async function listObjects(context: Context, kind: ApiKind, options: GetOptions)
   }
   const objects = await listAll(context.client, kind.plural, namespace, options.selector);
   return { kind, objects: kind.kind === 'Operation' ? objects.toSorted(byAge) : objects };
+}
+
+/** A table of MongoDBUsers would otherwise look like a list of all users. */
+async function noteUndeclared(context: Context, { allNamespaces }: GetOptions): Promise<void> {
+  if (structured(context) || context.output === 'name' || context.quiet) return;
+  for (const { metadata, status } of await listAll(
+    context.client,
+    'mongodb',
+    allNamespaces ? null : context.namespace,
+  ))
+    if (status?.undeclaredUsers !== undefined)
+      context.terminal.err(
+        inLine(
+          `${metadata.name} also has users that no MongoDBUser declares: ${formatList(status.undeclaredUsers)}`,
+        ),
+      );
 }
 
 /** Oldest first. */

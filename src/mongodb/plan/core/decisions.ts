@@ -250,6 +250,8 @@ export interface StepResult {
   readonly prefixesUsers?: true;
   /** applyUser: the user did not exist. */
   readonly userCreated?: boolean;
+  /** rotateUsers: the members and routers that have not confirmed the end of the connections. */
+  readonly unconfirmed?: readonly string[];
   readonly restore?: Pick<
     ActiveRestore,
     'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'hasTtls' | 'warnings' | 'damage'

@@ -50,8 +50,15 @@ export const tokenRoutes = (deps: ApiDeps): readonly Endpoint[] =>
       noteAudit(request, { target: `ApiKey/${id}` });
       await setKeyDisabled(deps.store, found.key, false);
     },
-    createJoinToken: ({ body: { host = '*', ttlSeconds } }) =>
-      deps.createJoinToken(host, ttlSeconds === undefined ? HOUR : ttlSeconds * SECOND),
+    createJoinToken: async ({ body: { host = '*', ttlSeconds }, identity, request }) => {
+      const made = await deps.createJoinToken(
+        host,
+        ttlSeconds === undefined ? HOUR : ttlSeconds * SECOND,
+        identity?.id,
+      );
+      noteAudit(request, { target: `Token/${made.id}` });
+      return made;
+    },
     whoAmI: ({ identity }) => {
       check(identity !== null, 'access', 'the route needs a token');
       return identity;

@@ -42,7 +42,10 @@ export function sessionRoutes(deps: ApiDeps): readonly Endpoint[] {
       const { token } = call.body;
       const kind = token.startsWith('belay_link_') ? 'link' : 'api';
       const { identity, parent = identity.id } = await deps.tokens.identify(token, kind);
-      noteAudit(call.request, { detail: `with ${kind === 'link' ? 'a link from ' : ''}token ${parent}` });
+      noteAudit(call.request, {
+        regarding: `Token/${parent}`,
+        detail: `with ${kind === 'link' ? 'a link from ' : ''}token ${parent}`,
+      });
       return present(deps, call, await startSession(deps, call, identity, parent));
     },
     signOut: async (call) => {
@@ -116,7 +119,8 @@ async function startSession(
 /** False if the browser had no session. */
 async function endSession(deps: ApiDeps, { request }: Call): Promise<boolean> {
   const session = await findSession(deps, readCookie(deps, request, 'session'));
-  if (session !== null) await deps.tokens.revoke(session.identity.id);
+  // Signing out is no revocation, so the session's join tokens stay.
+  if (session !== null) await deps.store.deleteToken(session.identity.id);
   return session !== null;
 }
 

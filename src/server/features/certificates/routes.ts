@@ -16,6 +16,7 @@ import { type Call, type Endpoint, implement } from '../../http/route.ts';
 import { getObject } from '../../objects/objects.ts';
 import { refuseWatched } from '../../objects/watched.ts';
 import { connectionOf, findLogin } from '../connections/service.ts';
+import { recordCertificate } from './issued.ts';
 
 export const caRoutes = (deps: ApiDeps, caPem: () => string): readonly Endpoint[] =>
   implement(CERTIFICATES, {
@@ -23,8 +24,8 @@ export const caRoutes = (deps: ApiDeps, caPem: () => string): readonly Endpoint[
       caPem: await deps.trustBundle(namespacesWith(identity, 'viewer')),
       controlPlaneCaPem: caPem(),
     }),
-    issueClientCertificate: async ({ key, body }) =>
-      issueClientCertificate(deps, await getObject(deps, key('MongoDB')), body),
+    issueClientCertificate: async ({ key, body, identity }) =>
+      issueClientCertificate(deps, await getObject(deps, key('MongoDB')), body, identity?.id),
     readCertificateAuthorityRotation: () => deps.caRotation.status(),
     rotateCertificateAuthority: ({ body }) => rotate(deps, body.step),
     readDatabaseCertificateAuthorityRotation: async (call) =>
@@ -55,6 +56,7 @@ async function issueClientCertificate(
   deps: ApiDeps,
   database: StoredObject<'MongoDB'>,
   { user, csrPem, days = DEFAULT_DAYS }: CertificateRequest,
+  createdBy: string | undefined,
 ): Promise<ClientCertificate> {
   const { uid, name, namespace } = database.metadata;
   refuseSuppliedCa(database, 'get the client certificate from that CA');
@@ -85,7 +87,16 @@ async function issueClientCertificate(
     usages: ['client'],
     validForMillis: days * DAY,
   });
-  return { certificatePem, username, notAfter: new Date(notAfter).toISOString() };
+  const issued = { certificatePem, username, notAfter: new Date(notAfter).toISOString() };
+  await recordCertificate(deps, {
+    ...issued,
+    namespace,
+    database: name,
+    databaseUid: uid,
+    db,
+    ...(createdBy && { createdBy }),
+  });
+  return issued;
 }
 
 function subjectOf(username: string, uid: string): Subject {

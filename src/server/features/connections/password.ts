@@ -16,15 +16,20 @@ import { encodeUserInfo } from '../../../mongodb/effects/core/connection.ts';
 import { newPassword } from '../../../mongodb/effects/core/credentials.ts';
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
+import type { MissingMember } from '../../../protocol/queries.ts';
 import type { Identity } from '../../../security/grants.ts';
 import { barredPassword, recordRevocation } from '../../../security/revocations.ts';
 import { normalize } from '../../../security/scram.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { checkManager } from '../../objects/managed.ts';
 import { noteValues } from '../../objects/secretDocuments.ts';
+import { databaseWith, endConnections } from './logOut.ts';
 
 const CONFIRM_WITHIN: Millis = 15 * SECOND;
 const POLL: Millis = 250;
+
+/** The detail of the audit record of a reset whose password the caller does not know. */
+export const GENERATED = 'generated';
 
 /** Returns whether MongoDB has confirmed the password yet. */
 export async function resetPassword(
@@ -34,12 +39,37 @@ export async function resetPassword(
   by: Identity | null,
 ): Promise<boolean> {
   const password = secret(given ?? newPassword());
+  await storePassword(deps, user, password, by);
+  return isApplied(deps, user, password);
+}
+
+/** Like `resetPassword`, but the agents set the password at once, and end the user's connections. */
+export async function resetAndLogOut(
+  deps: ApiDeps,
+  user: StoredObject<'MongoDBUser'>,
+  given: string | undefined,
+  by: Identity | null,
+): Promise<{ readonly applied: boolean; readonly unconfirmed: readonly MissingMember[] }> {
+  const password = secret(given ?? newPassword());
+  const database = await databaseWith(deps, user);
+  await storePassword(deps, user, password, by);
+  const request = { user: user.spec.username, db: user.spec.db, password };
+  const unconfirmed = database === null ? [] : await endConnections(deps, database, [request]);
+  return { applied: await isApplied(deps, user, password), unconfirmed };
+}
+
+/** The reconciler applies the stored password. */
+export async function storePassword(
+  deps: ApiDeps,
+  user: StoredObject<'MongoDBUser'>,
+  password: Secret<string>,
+  by: Identity | null,
+): Promise<void> {
   normalize(password.reveal());
   const path = await replaceableSecret(deps, user);
   if (by !== null) await noteValues(deps, user.metadata.namespace, new Map([[path, password]]), by);
   await revokePassword(deps, user, path, password);
   await deps.secrets.put(path, password);
-  return isApplied(deps, user, password);
 }
 
 /** The user's own file may still have the current password, so that one is barred. */
@@ -56,7 +86,7 @@ async function revokePassword(
 }
 
 /** Refuses a secret whose change would affect anything but this user. */
-async function replaceableSecret(deps: ApiDeps, user: StoredObject<'MongoDBUser'>): Promise<string> {
+export async function replaceableSecret(deps: ApiDeps, user: StoredObject<'MongoDBUser'>): Promise<string> {
   const { namespace, name, uid, deletionTimestamp } = user.metadata;
   const refused = (why: string, fix: string): BelayError =>
     permanent('Refused', `MongoDBUser ${namespace}/${name} ${why}`, fix);

@@ -7,6 +7,7 @@ import type { CommandOutcome, ManagedUser, MemberCommand } from '../../../../pro
 import { oldestVersion, systemUsersHash } from '../../../plan/changes/users/users.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import { awaitsCutover } from '../../../plan/core/activity/migration.ts';
+import { rotationUnderWay } from '../../../plan/core/activity/passwordRotation.ts';
 import type { Step } from '../../../plan/core/decisions.ts';
 import { views } from '../../../plan/core/interpret.ts';
 import { command, outcomeOf, runAs } from '../../core/commands.ts';
@@ -19,7 +20,8 @@ import {
   systemUser,
   USER_ADMIN,
 } from '../../core/systemUsers.ts';
-import { failed, member, type Work } from '../../core/work.ts';
+import { done, failed, member, ref, type Work } from '../../core/work.ts';
+import { endSessions, logOut, type Server } from './logOut.ts';
 
 export async function createFirstUser(work: Work, via: string): Promise<Effect> {
   const { password } = await work.credentials.login(work.state.uid, USER_ADMIN);
@@ -76,9 +78,42 @@ export async function rotateUsers(work: Work, step: Extract<Step, { kind: 'rotat
     }),
   );
   const effect = { outcome: outcomeOf(await changeUsers(work, step.via, { users })) };
+  const endsConnections =
+    effect.outcome.kind === 'done' && rotationUnderWay(state)?.unconfirmed !== undefined;
+  const servers = endsConnections ? serversOfSet(work, step.via) : [];
+  const names = users.map(({ user, db }) => ({ user, db }));
+  const loggedOut = endsConnections
+    ? await logOut(
+        work.agents,
+        servers.filter(({ isPrimary }) => isPrimary),
+        names,
+      )
+    : null;
   // A router may accept only the old userAdmin password, which the next step discards.
   await refreshRouters(work, step.via, effect);
-  return effect;
+  if (loggedOut === null) return effect;
+  const login =
+    (await credentials.stagedLogin(state.uid, 'clusterAdmin')) ??
+    (await credentials.login(state.uid, 'clusterAdmin'));
+  const unconfirmed = await endSessions(work.agents, servers, () => loggedOut, login);
+  return done({ unconfirmed: unconfirmed.map(({ member }) => member) });
+}
+
+/** The servers that accept the users of a primary's replica set. The routers accept those of the config servers. */
+function serversOfSet(work: Work, via: string): readonly Server[] {
+  const primary = member(work, via);
+  return work.state.members
+    .filter(
+      ({ role, replicaSet, activated }) =>
+        activated !== null &&
+        (role === 'router' ? primary.role === 'configServer' : replicaSet === primary.replicaSet),
+    )
+    .map((each) => ({
+      ...ref(each),
+      name: each.name,
+      replicaSet: each.role === 'router' ? null : each.replicaSet,
+      isPrimary: each.name === via,
+    }));
 }
 
 /** The agent changes only the users and roles that `change` lists. */

@@ -13,6 +13,7 @@ import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import { isKind, type StoredObject } from '../../../../engine/store.ts';
 import { type DataSource, EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import { namedSource } from '../../../../model/kinds/dataSource.ts';
+import { revocationKey } from '../../../../security/revocations.ts';
 import type { Secrets } from '../../../../security/types.ts';
 import type { DesiredUser } from '../../../plan/changes/users/types.ts';
 import { isBackupsOnly, ownerManages, systemPrefix } from '../../../plan/core/activity/adoption.ts';
@@ -23,6 +24,7 @@ import { newPassword } from '../../core/credentials.ts';
 import { FINGERPRINT_KEY, namedSecret, namedSecretPrefix } from '../../core/names.ts';
 import { byAge, type Named, ObjectIndex, pathOf } from '../../core/objectIndex.ts';
 import { databaseKeyOf } from '../../protection/backup/catalog/objects.ts';
+import { withLockOut } from './lockedOut.ts';
 
 type User = StoredObject<'MongoDBUser'>;
 type UserSpec = MongoDBUser['spec'];
@@ -42,6 +44,10 @@ export const userCredential = (
   database: Named,
   { db, username }: Pick<UserSpec, 'db' | 'username'>,
 ): Revocable => ({ kind, database: pathOf(database), name: `${db}.${username}` });
+
+/** A lock-out revokes a user's password, or the user itself if it has none. */
+export const lockOutCredential = (database: Named, user: Pick<UserSpec, 'db' | 'username'>): Revocable =>
+  userCredential(user.db === EXTERNAL_DB ? 'user' : 'password', database, user);
 
 /** A MongoDBUser with derived data. */
 export interface UserObject {
@@ -108,6 +114,12 @@ export class UserIndex extends ObjectIndex<'MongoDBUser'> {
 
   of(cluster: Named): readonly User[] {
     return this.group(pathOf(cluster));
+  }
+
+  /** The `lockOutMark` of the credentials with which this user was last locked out, if Belay could not replace them. */
+  lockOutOf(user: User): string | undefined {
+    const credential = lockOutCredential(databaseKeyOf(user), user.spec);
+    return this.#informer.get(revocationKey(credential))?.spec.lockedOut;
   }
 
   /** Whether `cluster` is a clone or has `recovered` its data, and its source had a MongoDBUser for the same database user. */
@@ -315,7 +327,7 @@ export async function userObjects(
       (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) !== undefined ||
       index.inherits(cluster, object, state.restore?.dataSource);
     const desired: DesiredUser = {
-      ...(await secrets.desired(object, fresh)),
+      ...withLockOut(await secrets.desired(object, fresh), index.lockOutOf(object)),
       ...(!takesOver && { keepOther: true }),
     };
     const ownedRows = desired.deleting ? await secrets.ownedRows(object) : [];

@@ -22,6 +22,8 @@ interface UserPhase {
 const KEPT =
   'Belay has no record of creating this user, so deleting the MongoDBUser leaves it in the database; remove it with dropUser';
 
+const LOCKED_OUT = 'the user is locked out, and cannot log in until it has another password or username';
+
 /** The engine adds `lastTransitionTime`. */
 export function userStatus(user: UserObject, cluster: Configured, plan: Plan): Loose {
   const { state } = cluster;
@@ -39,7 +41,7 @@ export function userStatus(user: UserObject, cluster: Configured, plan: Plan): L
   const current = userPhase(user, applied, cluster, plan);
   return {
     ...userPhaseStatus(user.object, current),
-    warnings: [...warnings, ...kept],
+    warnings: [...warnings, ...kept, ...(user.desired.lockedOut ? [LOCKED_OUT] : [])],
     ...(applied && { username: applied.username, db: applied.db }),
     ...(current.phase === 'Ready' && {
       roles: user.spec.roles,

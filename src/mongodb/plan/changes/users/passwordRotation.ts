@@ -1,4 +1,5 @@
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
+import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
 import {
   agentCredentialPhase,
   MONITOR,
@@ -141,9 +142,9 @@ export const ROTATE_USERS: OperationRule<'RotateUsers', 'RotateUsers'> = {
   refuse: (input, request) => {
     const known: readonly string[] = [...SYSTEM_USERNAMES, ...dataAccessUsers(input).map((u) => u.username)];
     const unknown = request.spec.users.filter((name) => !known.includes(name));
-    return unknown.length === 0
-      ? null
-      : `unknown system user ${unknown.join(', ')}; accepted: ${known.join(', ')}`;
+    if (unknown.length > 0) return `unknown system user ${unknown.join(', ')}; accepted: ${known.join(', ')}`;
+    const outdated = input.all.find(({ facts }) => request.spec.endConnections && lacks(facts, 'lockOut'));
+    return outdated === undefined ? null : upgradeAdvice(outdated.member.host, 'lockOut');
   },
   waitFor: (input) => rotationObstacle(input) ?? unsettled(input),
   begin: (input, request) => {
@@ -153,7 +154,15 @@ export const ROTATE_USERS: OperationRule<'RotateUsers', 'RotateUsers'> = {
     const users = SYSTEM_USERNAMES.filter(selected);
     const none = users.length === 0;
     const sets = none ? state.replicaSets.map((set) => set.name) : [];
-    const work: Rotation = { kind: 'RotateUsers', users, staged: none, begun: false, sets, kept: none };
+    const work: Rotation = {
+      kind: 'RotateUsers',
+      users,
+      staged: none,
+      begun: false,
+      sets,
+      kept: none,
+      ...(request.spec.endConnections && { unconfirmed: [] }),
+    };
     const mcp = dataAccessUsers(input).flatMap(({ username }) =>
       selected(username) ? [[username, request.uid]] : [],
     );
@@ -178,7 +187,14 @@ export const ROTATE_USERS: OperationRule<'RotateUsers', 'RotateUsers'> = {
         ? `the password of ${users[0]} was changed`
         : `${users.length} passwords were changed`;
     const over = completed.length === operation.members.length;
-    return { completed, ...(over && ended('Succeeded', text)) };
+    const unconfirmed = work.unconfirmed?.join(', ');
+    const end = unconfirmed
+      ? ended(
+          'Failed',
+          `${text}, but old connections may still work on ${unconfirmed}; repeat the operation when they are back`,
+        )
+      : ended('Succeeded', unconfirmed === undefined ? text : `${text}, and the old connections have ended`);
+    return { completed, ...(over && end) };
   },
   // Cancelling after the commit is safe: agents that are not updated yet hold both passwords.
   cancel: ({ state }, { work }) =>

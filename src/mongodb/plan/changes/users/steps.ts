@@ -91,8 +91,11 @@ export const USER_STEPS: StepTable<UserStep> = {
     guard: guardPrimary,
     conflicts: CONFLICTS_WITH_BACKUPS,
     onIntent: (state) => withWork(state, 'RotateUsers', () => ({ begun: true })),
-    onSuccess: (state, step) =>
-      withWork(state, 'RotateUsers', ({ sets }) => ({ sets: [...sets, step.replicaSet] })),
+    onSuccess: (state, step, result) =>
+      withWork(state, 'RotateUsers', ({ sets, unconfirmed }) => ({
+        sets: [...sets, step.replicaSet],
+        ...(unconfirmed && { unconfirmed: [...unconfirmed, ...(result.unconfirmed ?? [])] }),
+      })),
   },
   keepLogins: {
     ...BACKGROUND_STEP,

@@ -42,6 +42,8 @@ export interface DesiredUser {
   readonly connectionSecret?: string;
   /** The document does not ask to take over a user that exists without Belay. */
   readonly keepOther?: true;
+  /** A lock-out has revoked these credentials, so `options` allow no login. */
+  readonly lockedOut?: true;
   readonly deleting: boolean;
 }
 

@@ -69,6 +69,8 @@ export type OperationWork =
       readonly begun: boolean;
       readonly sets: readonly string[];
       readonly kept: boolean;
+      /** Present if the users' connections end too: the members and routers that have not confirmed that. */
+      readonly unconfirmed?: readonly string[];
     }
   /** The placement constraints are in the new member's `replacement`. */
   | { readonly kind: 'Replace'; readonly substitute: string }
