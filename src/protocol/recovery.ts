@@ -278,6 +278,7 @@ export const recoveryReport = object({
   position: text.exactOptional(),
   /** Absent in the stored results of releases before 0.5.0, which read all files. */
   oplogFile: object({ skippedBytes: number, reason: text.exactOptional() }).exactOptional(),
+  replay: object({ entries: number, oplogBytes: number, millis: number }).exactOptional(),
   /** How the result differs from the source, such as an index that was still being built. */
   warnings: list(text).exactOptional(),
   /** The indexes that were left out for that reason. Another shard may have finished them. */

@@ -391,6 +391,7 @@ export class Recoveries {
       | 'message'
       | 'position'
       | 'oplogFile'
+      | 'replay'
       | 'unfinishedIndexes'
       | 'altered'
       | 'rehearsal'

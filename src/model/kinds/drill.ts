@@ -13,6 +13,7 @@ import {
 import { commonStatus, envelope } from '../schema/meta.ts';
 import { isMap } from '../schema/paths.ts';
 import { oplogFileSchema } from './oplogFile.ts';
+import { replaySchema } from './replay.ts';
 
 /** The operator keeps a project for each name, so the drills of one database share theirs. */
 export const scratchNameInPods = (database: string): string => `drill-${hash(database).toString(36)}`;
@@ -110,6 +111,7 @@ const drillStatus = z.strictObject({
   oplogFile: oplogFileSchema
     .optional()
     .describe("Whether the restore of a snapshot skipped the oplog's file."),
+  replay: replaySchema.optional(),
   scratch: z.string().optional().describe('Name of the scratch MongoDB.'),
   scratchSpec: z
     .record(z.string(), z.unknown())
@@ -157,6 +159,7 @@ const lastResults = {
         .optional()
         .describe('Size of the restored files, if the backup was a snapshot.'),
       replayedMillis: z.number().optional().describe('Time from that snapshot to the restored time.'),
+      replay: replaySchema.optional(),
     })
     .optional()
     .describe('The last drill that succeeded.'),

@@ -12,6 +12,7 @@ import { acceptLossField } from './acceptLoss.ts';
 import { fallbackField, oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
 import { oplogFileSchema } from './oplogFile.ts';
 import { allowLessProtectionField } from './protection.ts';
+import { replaySchema } from './replay.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
 import { omissionsSchema } from './restoreOmissions.ts';
 
@@ -137,6 +138,7 @@ const restoreStatus = z.strictObject({
   oplogFile: oplogFileSchema
     .optional()
     .describe("Whether the restore of a snapshot skipped the oplog's file."),
+  replay: replaySchema.optional(),
   omissions: omissionsSchema.optional().describe('What a restore of collections has left out.'),
   pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
   startedAt: timestampText().optional().describe('Start time.'),

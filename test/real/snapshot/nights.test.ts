@@ -7,6 +7,7 @@ import { windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { Days } from '../../support/days.ts';
+import { MONGODB_7 } from '../../support/mongodb.ts';
 import { contents, insert, ONE_MEMBER, range } from '../../support/restores.ts';
 import { spareDirectories } from '../../support/snapshotRestores.ts';
 
@@ -89,6 +90,35 @@ test('a damaged segment from an earlier day is found in the next night, and a sn
   await backups.until(lastSuccessful?.name ?? '', ({ proof }) => proof?.state === 'Proven');
 });
 
+test('a drill measures the replay of a burst, and maxRestoreTime then takes a snapshot by day', async () => {
+  expect(await days.passNight(db)).toBe('proof');
+  const { lastSuccessful } = await summary();
+  await insert(db, 'shop.counters', range(1000));
+  await db.withClient(async (client) => {
+    for (let round = 0; round < 100; round++)
+      await client
+        .db('shop')
+        .collection('counters')
+        .updateMany({}, { $inc: { n: 1 } });
+  }, 'databaseAdmin');
+  await addOrders();
+  await days.stack.run('backup', 'drill', 'shop');
+  const { predictions } = await backups.untilSummary(
+    (each) => each.predictions?.[0]?.restore.measuredBy === 'Drill',
+  );
+  const { entries = 0, millis = 0 } = (await db.status()).drills?.lastProven?.replay ?? {};
+  const { snapshotMillis = 0, replayMillis = 0 } = predictions?.[0]?.restore ?? {};
+  expect(entries).toBeGreaterThan(100_000);
+  expect(replayMillis / millis).toBeCloseTo(1, 0);
+
+  const seconds = Math.max(10, Math.ceil((snapshotMillis + replayMillis / 2) / SECOND));
+  await db.change(windowPolicy('disk', { maxRestoreTime: `${seconds}s` }));
+  await backups.untilSummary(
+    (each) => each.lastSuccessful?.name !== lastSuccessful?.name && each.proof?.state === 'Proven',
+  );
+  await db.change(windowPolicy());
+});
+
 test('a restore replays several days', async () => {
   await addOrders();
   expect(await days.passNight(db)).toBe('proof');
@@ -97,6 +127,23 @@ test('a restore replays several days', async () => {
   await days.stack.run('restore', 'create', 'shop', '--time', formatMoment(time), '--yes');
   await db.ready();
   expect((await contents(db))['shop.orders']).toEqual(range(expected));
+});
+
+test('a sharded cluster proves the oplog of each replica set', async () => {
+  await db.delete();
+  const shape = { shardCount: 2, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
+  const spec = {
+    type: 'ShardedCluster',
+    version: MONGODB_7,
+    ...shape,
+    maintenance: { interruption: 'Allowed' },
+  };
+  db = await Database.create(days.stack, 'cluster', { ...spec, ...windowPolicy() });
+  backups = new Backups(db);
+  await backups.untilSummary(({ proof }) => proof?.state === 'Proven');
+  await addOrders();
+  expect(await days.passNight(db)).toBe('proof');
+  expect((await summary()).proof?.message).toMatch(/^cluster-\S+: .* replayed all oplog until/);
 });
 
 test('maxRestoreTime says why it cannot be met', async () => {

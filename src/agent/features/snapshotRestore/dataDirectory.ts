@@ -148,14 +148,14 @@ async function hasSmallOplog(client: MongoClient): Promise<boolean> {
 export async function prepareDirectory(
   context: RecoveryContext,
   job: DirectoryJob,
-): Promise<Pick<RecoveryReport, 'position' | 'oplogFile' | 'unfinishedIndexes' | 'altered'>> {
+): Promise<Pick<RecoveryReport, 'position' | 'oplogFile' | 'replay' | 'unfinishedIndexes' | 'altered'>> {
   const result = await withRecoveredData(context, job, async (client, recovered) => {
     const isLastStart = recovered.oplogFile.skippedBytes > 0 && (await hasSmallOplog(client));
     const adapted = { ...recovered, altered: await adaptData(context, job, client, recovered) };
     if (isLastStart) await seedReplicaSet(context, client, job.seed, adapted);
     return { ...adapted, isLastStart };
   });
-  const { last, oplogFile, unfinishedIndexes, altered, isLastStart } = result;
+  const { last, oplogFile, replay, unfinishedIndexes, altered, isLastStart } = result;
   // Only the next start deletes the file of the old oplog. A large one would delay the member's.
   if (!isLastStart)
     await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, result));
@@ -164,6 +164,7 @@ export async function prepareDirectory(
   return {
     position,
     oplogFile,
+    replay,
     ...(altered && { altered }),
     ...(job.seed.cluster && unfinishedIndexes.length > 0 && { unfinishedIndexes }),
   };

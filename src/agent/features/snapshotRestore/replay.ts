@@ -21,6 +21,7 @@ import { timestampAt } from '../../../collections/oplog/timestamp.ts';
 import { RawDocument } from '../../../collections/rawDocument.ts';
 import { OPLOG, oplogEdge } from '../../../driver/oplog.ts';
 import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
+import type { Replay } from '../../../model/kinds/replay.ts';
 import type { IndexName, RecoverySource } from '../../../protocol/recovery.ts';
 import { BACKUP_UNUSABLE, REPLAY_FAILED } from '../../../protocol/restoreCause.ts';
 import { PART_OPLOG } from '../../../protocol/snapshot.ts';
@@ -104,6 +105,7 @@ export interface Recovered {
   /** The UUIDs, in hex, of the collections in which the saved entries insert or delete documents. */
   readonly counted: ReadonlySet<string>;
   readonly unfinishedIndexes: readonly IndexName[];
+  readonly replay: Replay;
 }
 
 const legsTo = ({ source, time, increment }: Target): readonly Leg[] =>
@@ -213,6 +215,7 @@ async function appendOplog(
   const last = await completeFiles(context, target.source, selection, client);
   const counted = new Set<string>();
   const inFiles = last.ts;
+  const size = { entries: 0, oplogBytes: 0 };
   const noteWrites = (entry: RawDocument): void => {
     const nested = entry.text('op') === 'c' ? entry.document('o').documents('applyOps') : [];
     for (const each of [entry, ...nested])
@@ -226,17 +229,20 @@ async function appendOplog(
       if (prepared > 0n && prepared <= inFiles)
         for await (const earlier of transactionUntil(client, prepared)) noteWrites(earlier);
       sample.add(entry);
+      size.entries++;
+      size.oplogBytes += entry.bytes.length;
       yield entry.bytes;
     }
     yield markerAfter(last).bytes;
   }
+  const startedAt = performance.now();
   await insertRaw(local, { insert: OPLOG }, appended());
   await local
     .collection('replset.oplogTruncateAfterPoint')
     .updateOne({}, { $set: { oplogTruncateAfterPoint: new Timestamp(last.ts + 1n) } });
   await local.collection('system.replset').deleteMany({});
   await local.collection<typeof RECOVERY_CONFIG>('system.replset').insertOne(RECOVERY_CONFIG);
-  return { last, counted };
+  return { last, counted, replay: { ...size, millis: performance.now() - startedAt } };
 }
 
 /** At the target time these indexes did not exist yet, and no member would finish them. */
@@ -309,8 +315,10 @@ async function recover(
     // The replay also runs without a target time: the files hold the last checkpoint, and only their oplog has the later writes.
     const reached = async (): Promise<number> => showReplay(context, recovered.last);
     const mode = { ...RECOVERY, restore: selection?.lacksCollections === true };
+    const startedAt = performance.now();
     await measuring(context, reached, withMongod(context, mode, reached));
-    return recovered;
+    const millis = Math.round(recovered.replay.millis + performance.now() - startedAt);
+    return { ...recovered, replay: { ...recovered.replay, millis } };
   });
 }
 

@@ -41,6 +41,11 @@ beforeEach(async () => {
 });
 afterEach(() => cli.close());
 
+test('maxRestoreTime is refused without a window', async () => {
+  const document = orders({ ...NO_WINDOW, maxRestoreTime: '1h' });
+  expect((await apply(document)).err).toMatch(/maxRestoreTime.*requires spec.backup.recoveryWindow/s);
+});
+
 test.each([
   ['the storage first', [PLAIN], [orders()]],
   ['the database first', [orders()], [PLAIN]],

@@ -315,6 +315,14 @@ test('the daily snapshot of a window can be overdue', () => {
   expect(found(statusWith({}, archived({}, 2 * DAY)), WINDOW)).toEqual(['BackupOverdue 1']);
 });
 
+test.each([
+  [HOUR, []],
+  [2 * DAY, ['BackupOverdue 1']],
+])('a proof %i ms ago in place of a snapshot gives %o', (age, expected) => {
+  const schedules = [{ name: '@daily', since: ago(30 * DAY), provenUntil: ago(age) }];
+  expect(found(statusWith({}, archived({ schedules }, 6 * DAY)), WINDOW)).toEqual(expected);
+});
+
 test('a further advisory is a new cause of an open alert', () => {
   const causeWith = (...critical: readonly string[]) => {
     const advisories = { count: critical.length, critical, others: [] };

@@ -349,6 +349,7 @@ function awaitRestore(input: DrillInput, { status, createdAt }: Database): Drill
     message: 'validating the collections',
     recoveryMillis,
     ...(oplogFile && { oplogFile }),
+    ...(input.restore.replay && { replay: input.restore.replay }),
   });
 }
 

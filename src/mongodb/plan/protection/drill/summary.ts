@@ -65,6 +65,7 @@ function resultsOf(
   const work = snapshot && {
     restoredBytes: snapshot.restoredBytes,
     replayedMillis: Math.max(0, timeOf(status.pointInTime) - timeOf(restoreTo)),
+    ...(status.replay && { replay: status.replay }),
   };
   return {
     lastFailed: undefined,

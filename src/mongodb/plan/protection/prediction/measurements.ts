@@ -37,19 +37,12 @@ function measuredSnapshot({ status }: BackupRequest): MeasuredSnapshot {
   };
 }
 
-function measuredRestore(
-  input: PlannerInput,
-  storage: string,
-  logs: readonly WriteLog[],
-): MeasuredRestore | undefined {
-  const { drills } = input.observed.backup ?? {};
+function measuredRestore({ observed }: PlannerInput, storage: string): MeasuredRestore | undefined {
+  const { drills } = observed.backup ?? {};
   const { lastProven } = drills?.storages?.find((each) => each.storage === storage) ?? drills ?? {};
   if (lastProven?.restoredBytes === undefined || lastProven.storage !== storage) return undefined;
-  const { at, backup, recoveryMillis, restoredBytes, replayedMillis = 0 } = lastProven;
-  const snapshot = goodBackups(input).find(({ name }) => name === backup);
-  const from = timeOf(snapshot?.status.restoreTo) || timeOf(at) - recoveryMillis - replayedMillis;
-  const replayed = logs.map((log) => writesBetween(log, from, from + replayedMillis));
-  return { millis: recoveryMillis, restoredBytes, replayed };
+  const { recoveryMillis, restoredBytes, replay } = lastProven;
+  return { millis: recoveryMillis, restoredBytes, replay };
 }
 
 function usualDays(logs: readonly WriteLog[] | undefined): readonly Writes[] | undefined {
@@ -66,7 +59,7 @@ export function measurementsOn(input: PlannerInput, storage: string): Measuremen
   return {
     storage,
     snapshots,
-    drill: measuredRestore(input, storage, logs ?? []),
+    drill: measuredRestore(input, storage),
     later: counted && {
       until: Math.max(takenAt, Math.min(...counted.map(countedUntil))),
       writes: counted.map((log) => writesBetween(log, takenAt, countedUntil(log))),

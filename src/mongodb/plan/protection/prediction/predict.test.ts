@@ -43,12 +43,22 @@ test('the next snapshot is like the recent ones at the current size, and not lik
 });
 
 test('a restore like that of the last drill takes as long, and a later time takes longer', () => {
-  const drill = { millis: 2 * HOUR, restoredBytes: 100 * GB, replayed: writesOf(4) };
+  const drill = { millis: 2 * HOUR, restoredBytes: 100 * GB, replay: { ...writesOf(4)[0]!, millis: HOUR } };
   const prediction = predict({ ...MEASURED, drill }, DAILY)!;
   expect(prediction.restore.measuredBy).toBe('Drill');
   expect(restoreMillisAt(prediction, 4 * HOUR) / HOUR).toBeCloseTo(2, 1);
-  expect(restoreMillisAt(prediction, DAY)).toBeGreaterThan(4 * HOUR);
+  expect(restoreMillisAt(prediction, DAY) / HOUR).toBeCloseTo(7, 1);
   expect(restoreMillisAt(prediction, -DAY)).toBe(prediction.restore.snapshotMillis);
+});
+
+test('a drill with few writes says nothing about the rate of a replay', () => {
+  const drill = {
+    millis: HOUR,
+    restoredBytes: 100 * GB,
+    replay: { entries: 10, oplogBytes: 1000, millis: 3000 },
+  };
+  const rateOf = (measured: Measurements) => predict(measured, DAILY)?.restore.millisPerHour;
+  expect(rateOf({ ...MEASURED, drill })).toBe(rateOf(MEASURED));
 });
 
 test('without a drill, a restore downloads all files at the speed of the fastest large upload', () => {

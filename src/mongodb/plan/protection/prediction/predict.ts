@@ -1,6 +1,7 @@
 /** Predicts the times and the bytes of one storage's backups from what the database has measured. */
 import { type Bytes, DAY, HOUR, MIB, type Millis, SECOND } from '../../../../base/units.ts';
 import type { Prediction } from '../../../../model/kinds/prediction.ts';
+import type { Replay } from '../../../../model/kinds/replay.ts';
 import type { Writes } from '../../../../protocol/archive.ts';
 import { timeText } from '../backup/catalog/restorePoints.ts';
 
@@ -20,6 +21,9 @@ const RESTORE_SHARE = 0.5;
 const REPLAYED_PER_SECOND = 5000;
 /** The same in bytes, for large documents and for entries that hold a batch of writes. */
 const REPLAYED_BYTES_PER_SECOND: Bytes = 10 * MIB;
+
+/** The duration of a shorter replay, by those rates, is mostly the start of mongod. */
+const MEASURABLE_REPLAY: Millis = 10 * SECOND;
 
 /** A snapshot whose data has grown by more than this factor includes a load, and says nothing about a usual day. */
 const USUAL_GROWTH = 1.5;
@@ -46,8 +50,8 @@ export interface MeasuredSnapshot {
 export interface MeasuredRestore {
   readonly millis: Millis;
   readonly restoredBytes: Bytes;
-  /** The replayed writes of each replica set. */
-  readonly replayed: readonly Writes[];
+  /** Undefined if an agent of 0.8.0 has run it. */
+  readonly replay: Replay | undefined;
 }
 
 export interface Measurements {
@@ -134,6 +138,10 @@ interface RestoreModel {
   readonly replayMillis: (writes: readonly Writes[]) => Millis;
 }
 
+const assumedReplayMillis = ({ entries, oplogBytes }: Pick<Writes, 'entries' | 'oplogBytes'>): Millis =>
+  SECOND * Math.max(entries / REPLAYED_PER_SECOND, oplogBytes / REPLAYED_BYTES_PER_SECOND);
+
+/** A drill scales each part on its own, because the link limits the files, and the members' disks limit the replay. */
 export function restoreModel(measured: Measurements): RestoreModel {
   const { snapshots, drill } = measured;
   const size = snapshots.at(-1)?.restoredBytes ?? 0;
@@ -143,12 +151,17 @@ export function restoreModel(measured: Measurements): RestoreModel {
       ? (RESTORE_SHARE * nextSnapshotMillis(measured)) / Math.max(1, size)
       : COMPRESSED_SHARE * link;
   const filesMillis = (bytes: Bytes): Millis => RESTORE_OVERHEAD + perByte * bytes;
-  const millisOfSet = ({ entries, oplogBytes }: Writes): Millis =>
-    SECOND * Math.max(entries / REPLAYED_PER_SECOND, oplogBytes / REPLAYED_BYTES_PER_SECOND);
-  // The shards replay at the same time.
-  const replayMillis = (writes: readonly Writes[]): Millis => Math.max(0, ...writes.map(millisOfSet));
-  const scale = drill ? drill.millis / (filesMillis(drill.restoredBytes) + replayMillis(drill.replayed)) : 1;
-  return { filesMillis: scale * filesMillis(size), replayMillis: (writes) => scale * replayMillis(writes) };
+  const replay =
+    drill?.replay && assumedReplayMillis(drill.replay) >= MEASURABLE_REPLAY ? drill.replay : undefined;
+  const replayScale = replay ? replay.millis / assumedReplayMillis(replay) : 1;
+  const filesScale = drill
+    ? Math.max(SECOND, drill.millis - (replay?.millis ?? 0)) / filesMillis(drill.restoredBytes)
+    : 1;
+  return {
+    filesMillis: filesScale * filesMillis(size),
+    // The shards replay at the same time.
+    replayMillis: (writes) => replayScale * Math.max(0, ...writes.map(assumedReplayMillis)),
+  };
 }
 
 function predictRestore(measured: Measurements, last: MeasuredSnapshot): Prediction['restore'] {

@@ -5,7 +5,7 @@ import type { WriteCount, Writes } from '../../../../protocol/archive.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 import { writeCountsOf } from '../backup/archive/archive.ts';
-import { backupsOf, newestSnapshot } from '../backup/catalog/backups.ts';
+import { newestSnapshot } from '../backup/catalog/backups.ts';
 import { timeOf } from '../backup/catalog/restorePoints.ts';
 import { destinationsOf } from '../backup/destinations.ts';
 import { backedUpSets, backupState, isContinuous, withBackup } from '../backup/state.ts';
@@ -112,13 +112,9 @@ export function withCount(
   return { ...log, count, samples: thinned({ ...log, samples }, marks, now) };
 }
 
-/** The times from which writes are counted: those of the newest snapshots, of the running one and of the last drill's. */
+/** The times from which writes are counted: those of the newest snapshots, and the start of a running one. */
 function marksOf(input: PlannerInput): readonly Millis[] {
-  const drilled = input.observed.backup?.drills?.lastProven?.backup;
-  const snapshots = [
-    ...destinationsOf(input).flatMap((each) => newestSnapshot(each) ?? []),
-    ...backupsOf(input).filter(({ name }) => name === drilled),
-  ];
+  const snapshots = destinationsOf(input).flatMap((each) => newestSnapshot(each) ?? []);
   const startedAt = backupState(input.state).job?.startedAt;
   return [...snapshots.map(({ status }) => timeOf(status.restoreTo)), ...(startedAt ? [startedAt] : [])];
 }

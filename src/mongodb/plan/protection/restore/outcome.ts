@@ -194,6 +194,7 @@ export function finish(before: State, restore: ActiveRestore, outcome: RestoreOu
     ...(restore.outageSince !== undefined &&
       (succeeded || outcome.rolledBack) && { outageMillis: Math.max(0, outcome.at - restore.outageSince) }),
     ...(succeeded && restore.oplogFile && { oplogFile: restore.oplogFile }),
+    ...(succeeded && restore.replay && { replay: restore.replay }),
     ...outcome,
     ...(unverified !== undefined && { state: 'Failed', cause: UNKNOWN }),
     message: [[summary, ...notes].join('; '), ...(restore.warnings ?? [])].join('; warning: '),

@@ -31,7 +31,7 @@ export function statusOf(
   restore: Partial<EndedRestore>,
 ): Status {
   const { startedAt, at, rolledBack, outageMillis, oplogFile, omissions, cause = UNRELATED } = restore;
-  const { backup, storage, skipped } = restore;
+  const { backup, storage, skipped, replay } = restore;
   const warnings = (skipped ?? []).map(
     (each) => `BackupStorage ${each.storage} was given up: ${each.message}`,
   );
@@ -49,6 +49,7 @@ export function statusOf(
     ...(startedAt === undefined ? {} : { startedAt: formatTime(startedAt) }),
     ...(outageMillis === undefined ? {} : { outageMillis }),
     ...(oplogFile && { oplogFile }),
+    ...(replay && { replay }),
     ...(omissions && { omissions }),
     ...(at === undefined ? {} : { finishedAt: formatTime(at) }),
   };

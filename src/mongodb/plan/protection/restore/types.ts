@@ -6,6 +6,7 @@ import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { DataSource } from '../../../../model/index.ts';
 import type { StoredName } from '../../../../model/kinds/backup.ts';
 import type { OplogFileUse } from '../../../../model/kinds/oplogFile.ts';
+import type { Replay } from '../../../../model/kinds/replay.ts';
 import type { Restore } from '../../../../model/kinds/restore.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { Omissions } from '../../../../model/kinds/restoreOmissions.ts';
@@ -292,6 +293,7 @@ export interface ActiveRestore extends AcceptedRestore, StoredName {
   /** The indexes that a shard was still building at the target time. Other shards may have finished them. */
   readonly unfinishedIndexes?: readonly IndexName[];
   readonly oplogFile?: OplogFileUse;
+  readonly replay?: Replay;
   /** The damage that this stage's check has found in the stored files. */
   readonly damage?: RestoreFailure | undefined;
   /** Appended to the message of the result. */
@@ -314,6 +316,7 @@ export interface EndedRestore extends RestoreOutcome, StoredName, SourceStatus {
   readonly startedAt?: Millis;
   readonly outageMillis?: Millis;
   readonly oplogFile?: OplogFileUse;
+  readonly replay?: Replay;
 }
 
 export type SourceStatus = Pick<NonNullable<Restore['status']>, 'backup' | 'storage' | 'skipped'>;

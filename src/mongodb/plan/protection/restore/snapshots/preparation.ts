@@ -8,6 +8,7 @@ import { check } from '../../../../../base/error.ts';
 import { hash } from '../../../../../base/rng.ts';
 import { type Bytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import type { OplogFileUse } from '../../../../../model/kinds/oplogFile.ts';
+import type { Replay } from '../../../../../model/kinds/replay.ts';
 import { EPOCH_STEP } from '../../../../../protocol/dataDirectory.ts';
 import type { ReplSetConfig } from '../../../../../protocol/facts.ts';
 import {
@@ -362,6 +363,12 @@ export function oplogFileOf(input: PlannerInput, preparation: Preparation): Oplo
   const { reason } = uses.flat().find((use) => use.reason !== undefined) ?? {};
   return { skippedBytes: skipped.reduce((sum, bytes) => sum + bytes, 0), ...(reason && { reason }) };
 }
+
+/** The longest replay of a prepared member. Undefined if no agent reports one. */
+export const replayOf = (input: PlannerInput, preparation: Preparation): Replay | undefined =>
+  readyViews(input, preparation)
+    .flatMap((view) => reportOf(preparation, view)?.replay ?? [])
+    .sort((a, b) => b.millis - a.millis)[0];
 
 /** For the result of the restore. */
 export function preparationWarnings(input: PlannerInput, preparation: Preparation): readonly string[] {

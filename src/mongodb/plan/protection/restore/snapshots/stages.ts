@@ -15,6 +15,7 @@ import {
   preparationOf,
   preparationPending,
   preparationWarnings,
+  replayOf,
   startPreparation,
   unfinishedIndexesOf,
 } from './preparation.ts';
@@ -32,9 +33,11 @@ function switchToPrepared(input: PlannerInput, restore: ActiveRestore): State {
   ];
   const unfinishedIndexes = preparation === undefined ? [] : unfinishedIndexesOf(input, preparation);
   const oplogFile = preparation && oplogFileOf(input, preparation);
+  const replay = preparation && replayOf(input, preparation);
   return withActive(switchData(input, restore, preparation), {
     warnings,
     ...(oplogFile && { oplogFile }),
+    ...(replay && { replay }),
     ...(unfinishedIndexes.length > 0 && { unfinishedIndexes }),
   });
 }
