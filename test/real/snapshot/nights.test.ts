@@ -73,25 +73,25 @@ test('six nights prove the oplog until then, and the week ends with a snapshot',
 
 test('a damaged segment from an earlier day is found in the next night, and a snapshot follows at once', async () => {
   const { lastSuccessful } = await summary();
-  const before = await addOrders();
-  await addOrders();
   expect(await days.passNight(db)).toBe('proof');
-  await addOrders();
-  const hourOf = (time: number): string => formatMoment(time).replace(/\D/g, '').slice(0, 10);
-  const startsLater = (path: string): boolean => Number(/_(\d{10})\./.exec(path)?.[1]) * SECOND > before;
-  const [segment = ''] = globSync(`${days.stack.dir}/backups/**/oplog/*/*/*.zst.age`)
-    .filter((path) => startsLater(path) || path.includes(`/${hourOf(days.now)}/`))
-    .sort();
-  const bytes = readFileSync(segment);
-  writeFileSync(segment, bytes.fill(0, bytes.length - 8));
-  expect(await days.passNight(db)).toBe('snapshot');
+  const time = (await addOrders()) - SECOND;
+  expect(await days.passNight(db)).toBe('proof');
+  const damage = (): void => {
+    for (const path of globSync(`${days.stack.dir}/backups/**/oplog/*/*/*.zst.age`)) {
+      const [start = 0, end = 0] = [...path.matchAll(/_(\d{10})\./g)].map(
+        ([, seconds]) => Number(seconds) * SECOND,
+      );
+      const bytes = start < time && time <= end ? readFileSync(path) : null;
+      if (bytes !== null) writeFileSync(path, bytes.fill(0, bytes.length - 8));
+    }
+  };
+  expect(await days.passNight(db, damage)).toBe('snapshot');
   expect((await summary()).lastSuccessful?.name).not.toBe(lastSuccessful?.name);
   // The member still has the entries, so it uploads them again.
   await backups.until(lastSuccessful?.name ?? '', ({ proof }) => proof?.state === 'Proven');
 });
 
 test('a drill measures the replay of a burst, and maxRestoreTime then takes a snapshot by day', async () => {
-  expect(await days.passNight(db)).toBe('proof');
   const { lastSuccessful } = await summary();
   await insert(db, 'shop.counters', range(1000));
   await db.withClient(async (client) => {
@@ -102,6 +102,7 @@ test('a drill measures the replay of a burst, and maxRestoreTime then takes a sn
         .updateMany({}, { $inc: { n: 1 } });
   }, 'databaseAdmin');
   await addOrders();
+  expect(await days.passNight(db)).toBe('proof');
   await days.stack.run('backup', 'drill', 'shop');
   const { predictions } = await backups.untilSummary(
     (each) => each.predictions?.[0]?.restore.measuredBy === 'Drill',

@@ -2,7 +2,7 @@
 import { joinPeriods, type Period } from '../../../base/uncertainTimes.ts';
 import { formatMoment } from '../../../base/units.ts';
 import { dependentsOf, type Listed } from '../protection/backup/catalog/needs.ts';
-import { isSound } from '../protection/backup/catalog/proofs.ts';
+import { isSound, replayableUntil } from '../protection/backup/catalog/proofs.ts';
 import { exactPeriodsOf, timeOf, timeText } from '../protection/backup/catalog/restorePoints.ts';
 import type { BackupStatus } from '../protection/backup/types.ts';
 
@@ -35,9 +35,16 @@ interface Deletable extends Listed {
   };
 }
 
+/** A snapshot whose replay has failed still offers the times that earlier nights have proven. */
+function offeredBy(status: Partial<BackupStatus>): readonly Period[] {
+  if (isSound(status)) return exactPeriodsOf(status);
+  const until = status.state === 'Succeeded' && !status.problem ? replayableUntil(status) : undefined;
+  return until ? exactPeriodsOf(status).map(({ from, to }) => ({ from, to: Math.min(to, until) })) : [];
+}
+
 /** The offered times of these backups, in order. */
 export const offeredTimes = (statuses: readonly Partial<BackupStatus>[]): readonly Period[] =>
-  joinPeriods(statuses.filter(isSound).flatMap(exactPeriodsOf)).filter(({ from, to }) => from < to);
+  joinPeriods(statuses.flatMap(offeredBy)).filter(({ from, to }) => from < to);
 
 /** The backups that can no longer be restored after a deletion. The files stay if a Backup was imported, or with `keepsFiles`. */
 export function backupsLostWith<T extends Deletable>(

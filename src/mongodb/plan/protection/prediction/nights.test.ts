@@ -3,6 +3,7 @@ import { NIGHTLY, Nights } from '../../../../../test/support/plan/nights.ts';
 import { OUTAGE, PASSED } from '../../../../../test/support/plan/proving.ts';
 import { DAY, GIB, HOUR, MINUTE } from '../../../../base/units.ts';
 import { restoreMillisAt } from '../../../../model/kinds/prediction.ts';
+import { offeredTimes } from '../../preview/lostTime.ts';
 import { timeOf } from '../backup/catalog/restorePoints.ts';
 import { creationSteps } from '../backup/catalog/schedules.ts';
 import { backupSummary } from '../backup/status.ts';
@@ -113,6 +114,8 @@ test('an entry that cannot be replayed leaves the times that earlier nights have
     db.backups[1]?.status.restoreTo,
   ]);
   expect(db.problems).toEqual([]);
+  // The deletion of that snapshot would list them as lost.
+  expect(offeredTimes([db.backups[0]!.status])).toMatchObject([{ to: timeOf(proven) }]);
 });
 
 test('a copy has its own nights, and its own proofs', () => {

@@ -25,8 +25,8 @@ const REPLAYED_BYTES_PER_SECOND: Bytes = 10 * MIB;
 /** The duration of a shorter replay, by those rates, is mostly the start of mongod. */
 const MEASURABLE_REPLAY: Millis = 10 * SECOND;
 
-/** A snapshot whose data has grown by more than this factor includes a load, and says nothing about a usual day. */
-const USUAL_GROWTH = 1.5;
+/** A snapshot whose data has grown by more than half includes a load. The server's own files can grow that much in a tiny database. */
+const includesLoad = (size: Bytes, earlierSize: Bytes): boolean => size > 1.5 * earlierSize + 4 * MIB;
 /** The change of an interval is derived only from snapshots that are at least this share of it apart. */
 const SHORTEST_SHARE = 1 / 8;
 
@@ -183,7 +183,7 @@ function predictRestore(measured: Measurements, last: MeasuredSnapshot): Predict
 function addedAfter(measured: Measurements, interval: Millis): Bytes | undefined {
   const comparable = measured.snapshots.flatMap((snapshot, index, all) => {
     const previous = all[index - 1];
-    if (previous === undefined || snapshot.restoredBytes > USUAL_GROWTH * previous.restoredBytes) return [];
+    if (previous === undefined || includesLoad(snapshot.restoredBytes, previous.restoredBytes)) return [];
     const span = snapshot.takenAt - previous.takenAt;
     return span >= SHORTEST_SHARE * interval ? { ...snapshot, span } : [];
   });
