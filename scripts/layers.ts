@@ -283,6 +283,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/recovery/', 'the records of databases on their storages, and recovering a lost database'],
     ['features/projects/', "Ops Manager's projects, keys and stored configs"],
     ['features/access/', 'tokens and browser sessions'],
+    ['features/revocations/', 'applying revocations to a store that went back in time'],
     ['features/pods/', 'registration and disruption of pods'],
     ['features/operations/', 'creating and cancelling Operations'],
     ['features/lockOut/', 'the list of who has access, the watch for undeclared users, and lock-outs'],

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { dataFork } from './fork.ts';
-import { flag, list, number, object, text, time, type UnionOf } from './schema.ts';
+import { flag, list, number, type ObjectOf, object, text, time, type UnionOf } from './schema.ts';
 
 /** The least increase of the epoch. It is more than a forced reconfiguration adds to the config version. */
 export const EPOCH_STEP = 200_000;
@@ -22,6 +22,14 @@ const keptNote = object({
 });
 export type KeptNote = z.output<typeof keptNote>;
 
+/** The users of restored data that are disabled before anybody can connect, as `db.name`. */
+export const disabledUserFields = {
+  replacedPasswords: list(text).exactOptional(),
+  /** If present, all other users are disabled too. */
+  keptPasswords: list(text).exactOptional(),
+};
+export type DisabledUsers = ObjectOf<typeof disabledUserFields>;
+
 /** The directory that a member must run on. Absent from its config until the first switch. */
 export const dataGoal = object({
   /** Increases with every switch, also with one back to an earlier directory. */
@@ -36,8 +44,7 @@ export const dataGoal = object({
   existing: flag.exactOptional(),
   /** The feature compatibility version of a replica set that is initiated on the directory. */
   fcv: text.exactOptional(),
-  /** Users, as `db.name`, whose passwords in the restored files are disabled before the member starts on them. */
-  replacedPasswords: list(text).exactOptional(),
+  ...disabledUserFields,
   /** The database's data generation, which the agent only reports back. */
   generation: z.int(),
   /**

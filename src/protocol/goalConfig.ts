@@ -182,7 +182,13 @@ const databaseCommands = {
   /** Drops each `db.collection` or `db.*`. An empty list drops all application databases. */
   dropData: { as: login, namespaces: list(text) },
   /** Like `reconcileUsers`, but logs in as a member. */
-  resetUsers: { roles: list(managedRole), users: list(managedUser), drop: userRefs },
+  resetUsers: {
+    roles: list(managedRole),
+    users: list(managedUser),
+    drop: userRefs,
+    /** Also drops all users except the named ones in `admin`. */
+    dropAllBut: list(text).exactOptional(),
+  },
   setDefaultConcerns: { as: login, concerns: record(z.unknown()) },
   /** Removes these hosts, and raises the term and the config version to `epoch`. */
   reopenReplicaSet: { remove: list(text), epoch: z.int() },

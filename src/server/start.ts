@@ -4,15 +4,14 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
-import path from 'node:path';
 import type { JoinInvitation } from '../api/access.ts';
 import { hostPort, isWildcard } from '../base/address.ts';
 import { usage } from '../base/error.ts';
-import { atomicWriteFile } from '../security/files.ts';
 import { loadMasterKey } from '../security/master-key.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { hasMasterKey } from '../security/secrets.ts';
 import { openStore } from '../store/open.ts';
+import { ensureAdminToken } from './auth/adminToken.ts';
 import { namesOf } from './auth/agentListener.ts';
 import { listenerCertificate } from './auth/listenerCertificate.ts';
 import { masterKeyFile, storeUrlOf } from './auth/masterKey.ts';
@@ -154,7 +153,7 @@ async function serve(
     cleanUp.defer(await bootstrapKey(deps, options.opsManagerBootstrap));
   cleanUp.defer(await declareDestinations(deps, options.notificationsFile));
   reconcileProjects(deps, controlPlane.engine);
-  const tokenFile = await ensureAdminToken(options.dataDir, controlPlane);
+  const tokenFile = await ensureAdminToken(options.dataDir, controlPlane.tokens);
   const names = [listen.host, ...apiNames(options)];
   const supplied = options.certificate && (await suppliedCertificate(controlPlane, options.certificate));
   const own = options.tls
@@ -292,22 +291,6 @@ function apiDeps(
     counted: metrics.counted,
     version: options.version,
   };
-}
-
-/** Writes an admin token to an owner-only file. A revoked or lost token is recreated. */
-async function ensureAdminToken(dataDir: string, { tokens }: ControlPlane): Promise<string> {
-  const file = path.join(dataDir, 'admin.token');
-  if (existsSync(file)) {
-    try {
-      await tokens.verifyApiToken(readFileSync(file, 'utf8').trim());
-      return file;
-    } catch {
-      // Revoked, or from another store.
-    }
-  }
-  const made = await tokens.createApiToken({ name: 'first admin', role: 'admin', validFor: null });
-  await atomicWriteFile(file, `${made.token.reveal()}\n`, 0o600);
-  return file;
 }
 
 /** Links are opened on other machines, so a wildcard address becomes the name that agents use. */

@@ -5,10 +5,11 @@ import { chmod, copyFile, link, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { sql } from 'kysely';
 import { BelayError, permanent, usage } from '../base/error.ts';
+import { type Revocable, type Revocation, revokedSince } from '../base/revocations.ts';
 import type { Millis } from '../base/units.ts';
 import { keyOf } from '../engine/informer.ts';
 import { listAll } from '../engine/listAll.ts';
-import { ROLLBACK_SETTING, type Store, type StoredObject } from '../engine/store.ts';
+import { ROLLBACK_SETTING, type Store, type StoredObject, TIMELINE_SETTING } from '../engine/store.ts';
 import { namedSource } from '../model/kinds/dataSource.ts';
 import { isWatched } from '../model/kinds/watch.ts';
 import { OPERATION_FINALIZER } from '../mongodb/effects/core/names.ts';
@@ -16,18 +17,28 @@ import { isRestoreOpen } from '../mongodb/effects/protection/restore/objects.ts'
 import { awaitsCloneRestore } from '../mongodb/plan/core/activity/restore.ts';
 import type { State } from '../mongodb/plan/core/types.ts';
 import { markRestored } from '../mongodb/plan/repair/restoredState.ts';
+import { listRevocations } from '../security/revocations.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
+import { openTokens } from '../security/tokens.ts';
 import { advanceCounters, copyStore, startTimeline } from '../store/copy.ts';
 import type { Dialect } from '../store/dialect.ts';
 import { storeDamaged } from '../store/errors.ts';
 import { dialectOf, openStore } from '../store/open.ts';
 import { directoriesAbove, LOCAL_DISK, renameDurably } from '../system/durable.ts';
+import { ensureAdminToken } from './auth/adminToken.ts';
 import { storeUrlOf } from './auth/masterKey.ts';
 import { systemClock } from './core/clock.ts';
 import { refuseIfInUse } from './core/instance.ts';
 import { PROJECT_KIND, projectOf } from './features/projects/projects.ts';
 import { restoredProject } from './features/projects/restored.ts';
+import { readLocalCopy } from './features/revocations/localCopy.ts';
+import {
+  type Affected,
+  applyRevocations,
+  disableUnconfirmed,
+  enabledCredentials,
+} from './features/revocations/olderState.ts';
 import { successorWitness } from './features/rollback/marks.ts';
 import { STOP, supersededText } from './features/rollback/report.ts';
 
@@ -115,16 +126,30 @@ interface Restored {
   readonly hasOnlyProjects: boolean;
   readonly droppedOperations: readonly string[];
   readonly abandonedRestores: readonly string[];
+  /** The access that was revoked after the copy was made, and stays so. */
+  readonly revoked: readonly Affected[];
+  /** The tokens and keys that an admin must confirm. */
+  readonly disabled: readonly Affected[];
+  /** No later store was at hand, so hosts, users and passwords may have been revoked without a known record. */
+  readonly mayLackRecords: boolean;
+}
+
+/** What is known about the time after a copy was made. `current` are the tokens and keys of a store that continues the copy. */
+interface LaterAccess {
+  readonly revocations: readonly Revocation[];
+  readonly current?: readonly Revocable[];
 }
 
 /**
  * Prepares a private copy of the backup in `dataDir`, then writes it to the empty store in one transaction. With
- * `replace`, the store in `dataDir` is first moved to the directory `replaced` of the result.
+ * `replace`, the store in `dataDir` is first moved to the directory `replaced` of the result. `revocations` are those
+ * that the backup's storage has.
  */
 export async function restoreState(
   file: string,
   target: { readonly storeUrl: string; readonly dataDir: string; readonly masterKey: MasterKey },
   replace = false,
+  revocations: readonly Revocation[] = [],
 ): Promise<Restored & { readonly replaced: string | null }> {
   if (replace && target.storeUrl !== storeUrlOf(target.dataDir))
     throw usage(
@@ -135,7 +160,9 @@ export async function restoreState(
     const createdAt = await openBackup(file, temporary);
     const changes = await withStore(temporary, async (store) => {
       await openSecrets(store, target.masterKey);
-      return distrustCopy(store, Date.parse(createdAt));
+      const known = [...revocations, ...(await localRevocations(store, target.dataDir))];
+      const later = replace ? await withReplacedStore(store, target.dataDir, known) : { revocations: known };
+      return distrustCopy(store, Date.parse(createdAt), later);
     });
     await withDialect(temporary, (dialect) => advanceCounters(dialect, Date.now()));
     await withDialect(temporary, (dialect) => startTimeline(dialect, Date.now()));
@@ -153,12 +180,47 @@ export const checkState = (file: string, dataDir: string, masterKey: MasterKey):
     return createdAt;
   });
 
+const localRevocations = async (store: Store, dataDir: string): Promise<readonly Revocation[]> =>
+  readLocalCopy(dataDir, (await store.getSetting('installation')) ?? '');
+
+const storeFiles = (dataDir: string): readonly string[] =>
+  ['belay.db', 'belay.db-wal', 'belay.db-shm'].filter((name) => existsSync(join(dataDir, name)));
+
+const positionOf = async (store: Store): Promise<readonly [number, number]> => [
+  Number((await store.getSetting(TIMELINE_SETTING)) ?? 0),
+  Number((await store.list({ kind: 'Host', limit: 1 })).resourceVersion),
+];
+
+/** Adds what a private copy of the replaced store knows. It vouches for its tokens only if nothing shows a later store. */
+async function withReplacedStore(
+  backup: Store,
+  dataDir: string,
+  known: readonly Revocation[],
+): Promise<LaterAccess> {
+  refuseIfInUse(dataDir);
+  const read = async (store: Store): Promise<LaterAccess> => {
+    if ((await store.getSetting('installation')) !== (await backup.getSetting('installation')))
+      return { revocations: known };
+    const own = await listRevocations(store);
+    const [position, copied] = [await positionOf(store), await positionOf(backup)];
+    const isLatest =
+      (await store.getSetting(ROLLBACK_SETTING)) === null &&
+      position[0] >= copied[0] &&
+      position[1] >= copied[1] &&
+      revokedSince([...known, ...(await listRevocations(backup))], own).length === 0;
+    return { revocations: [...known, ...own], ...(isLatest && { current: await enabledCredentials(store) }) };
+  };
+  return withTemporaryFile(dataDir, async (temporary) => {
+    for (const name of storeFiles(dataDir))
+      await copyFile(join(dataDir, name), temporary + name.slice('belay.db'.length));
+    return withStore(temporary, read);
+  }).catch(() => ({ revocations: known }));
+}
+
 /** The store is not opened, because it may be damaged. Null if there is none. */
 async function setStoreAside(dataDir: string): Promise<string | null> {
   refuseIfInUse(dataDir);
-  const files = ['belay.db', 'belay.db-wal', 'belay.db-shm'].filter((name) =>
-    existsSync(join(dataDir, name)),
-  );
+  const files = storeFiles(dataDir);
   if (files.length === 0) return null;
   const directory = await mkdtemp(join(dataDir, 'replaced-'));
   for (const name of files) await renameDurably(join(dataDir, name), join(directory, name));
@@ -166,7 +228,11 @@ async function setStoreAside(dataDir: string): Promise<string | null> {
 }
 
 /** Treats a store that was restored by other means like a restored state backup. Repeat it after an interruption. */
-export async function adoptState(storeUrl: string, force: boolean): Promise<Omit<Restored, 'createdAt'>> {
+export async function adoptState(
+  storeUrl: string,
+  dataDir: string,
+  force: boolean,
+): Promise<Omit<Restored, 'createdAt'>> {
   requireStore(storeUrl);
   return withStore(storeUrl, async (store) => {
     const witness = force ? null : await successorWitness(store);
@@ -180,22 +246,33 @@ export async function adoptState(storeUrl: string, force: boolean): Promise<Omit
     await store.initSetting(ROLLBACK_SETTING, 'belay state adopt has not finished');
     await withDialect(storeUrl, (dialect) => advanceCounters(dialect, Date.now()));
     // The time of the copy is unknown.
-    const changes = await distrustCopy(store, 0);
+    const changes = await distrustCopy(store, 0, { revocations: await localRevocations(store, dataDir) });
+    // The control plane keeps running, so no start replaces its disabled token.
+    if (existsSync(dataDir)) await ensureAdminToken(dataDir, openTokens(store, systemClock));
     await withDialect(storeUrl, (dialect) => startTimeline(dialect, Date.now()));
     return changes;
   });
 }
 
 /** Ends whatever may have changed since the copy was made. */
-async function distrustCopy(store: Store, copiedAt: Millis): Promise<Omit<Restored, 'createdAt'>> {
-  // A session may have been signed out, or a link used.
-  for (const kind of ['session', 'link'] as const)
-    for (const { id } of await store.listTokens(kind)) await store.deleteToken(id);
+async function distrustCopy(
+  store: Store,
+  copiedAt: Millis,
+  { revocations, current }: LaterAccess,
+): Promise<Omit<Restored, 'createdAt'>> {
+  const revoked = await applyRevocations(store, revocations);
+  const disabled = await disableUnconfirmed(store, current ?? [], Date.now());
   const changes = await pauseDatabases(store, copiedAt);
   // Restores may have run, and must not run again over newer data. The members show what became of them.
   const restores = (await listAll(store, 'Restore')).filter(isRestoreOpen);
   for (const restore of restores) await store.update(keyOf(restore), { delete: true, finalizers: [] });
-  return { ...changes, abandonedRestores: restores.map(nameOf) };
+  return {
+    ...changes,
+    abandonedRestores: restores.map(nameOf),
+    revoked,
+    disabled,
+    mayLackRecords: current === undefined,
+  };
 }
 
 /** Copies and checks a backup, and returns its time. */
@@ -220,7 +297,7 @@ async function openBackup(file: string, temporary: string): Promise<string> {
 async function pauseDatabases(
   store: Store,
   copiedAt: Millis,
-): Promise<Omit<Restored, 'createdAt' | 'abandonedRestores'>> {
+): Promise<Pick<Restored, 'paused' | 'hasOnlyProjects' | 'droppedOperations'>> {
   const databases = (await listAll(store, 'MongoDB')).filter((database) => !isWatched(database));
   const started = new Set<string | undefined>();
   for (const database of databases) {

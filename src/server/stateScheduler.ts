@@ -4,8 +4,9 @@ import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { StateSchedule } from '../api/state.ts';
 import { asBelayError } from '../base/error.ts';
+import { REVOCATION_KIND } from '../base/revocations.ts';
 import { CLOCK_TOLERANCE } from '../base/uncertainTimes.ts';
-import type { Millis } from '../base/units.ts';
+import { MINUTE, type Millis } from '../base/units.ts';
 import type { Engine } from '../engine/engine.ts';
 import { keyOf } from '../engine/informer.ts';
 import type { TaskRun } from '../engine/tasks.ts';
@@ -16,15 +17,46 @@ import { dueAt, SCHEDULE_KEY, SCHEDULE_KIND, type StoredSchedule } from './featu
 import { backUpState, withTemporaryFile } from './stateBackup.ts';
 
 interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'masterKey' | 'clock' | 'log'> {
-  readonly engine: Pick<Engine, 'tasks'>;
+  readonly engine: Pick<Engine, 'tasks' | 'informer'>;
   readonly installation: string;
   readonly storeUrl: string;
   readonly dataDir: string;
 }
 
-/** Adds the task that backs up the control plane's state. Call it before the engine opens. */
+/** Adds the tasks that back up the control plane's state, and each revocation at once. Call it before the engine opens. */
 export function scheduleStateBackups(deps: Deps): void {
-  deps.engine.tasks.add({ name: 'state backup', kind: SCHEDULE_KIND, run: (run) => backUpIfDue(deps, run) });
+  const { tasks, informer } = deps.engine;
+  tasks.add({ name: 'state backup', kind: SCHEDULE_KIND, run: (run) => backUpIfDue(deps, run) });
+  const wake = tasks.add({
+    name: 'revocations',
+    kind: SCHEDULE_KIND,
+    run: (run) => copyRevocations(deps, run),
+  });
+  informer.onChange(({ after }) => {
+    if (after?.kind === REVOCATION_KIND) for (const schedule of informer.all(SCHEDULE_KIND)) wake(schedule);
+  });
+}
+
+/** The next state backup has the records too, and reports a storage that keeps failing. */
+async function copyRevocations(
+  deps: Deps,
+  { object, signal }: TaskRun<typeof SCHEDULE_KIND>,
+): Promise<Millis | null> {
+  const { engine, installation, masterKey: key, clock, log } = deps;
+  const records = engine.informer.all(REVOCATION_KIND).map(({ spec }) => spec);
+  if (records.length === 0) return null;
+  try {
+    const { uploadRevocations } = await import('./features/state/files.ts');
+    await uploadRevocations(await stateFolder(deps, object.spec), { installation, records, key }, signal);
+    return null;
+  } catch (error) {
+    if (signal.aborted) return null;
+    log.warn('cannot copy the revocations', {
+      storage: object.spec.storage,
+      error: asBelayError(error).message,
+    });
+    return clock.now() + MINUTE;
+  }
 }
 
 async function backUpIfDue(

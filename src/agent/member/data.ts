@@ -11,7 +11,7 @@ import { bounded } from '../../system/clock.ts';
 import { atomicWrite, readText } from '../../system/files.ts';
 import { commandLine, identify, isAlive } from '../../system/procfs.ts';
 import { done } from '../core/database/commandContext.ts';
-import { disablePasswords } from '../core/database/disabledPasswords.ts';
+import { disablePasswords, disablesUsers } from '../core/database/disabledPasswords.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../core/database/mongo.ts';
 import {
   discardDirectory,
@@ -93,8 +93,8 @@ export class MemberData {
 
   /** Runs before the switch, so a crash repeats it and a later start does not. A failure must not keep the data from returning. */
   async #disableReplacedPasswords(member: MemberGoalConfig, mongod: string, dataPath: string): Promise<void> {
-    const users = member.data?.replacedPasswords;
-    if (users === undefined) return;
+    const users = member.data ?? {};
+    if (!disablesUsers(users)) return;
     const { paths, log, jobs } = this.#context;
     const edit = { member, mongod, dataPath, directory: join(paths.folder, 'passwords') };
     const disable = (signal: AbortSignal): Promise<unknown> =>

@@ -82,7 +82,7 @@ const restoreSpec = z.strictObject({
     .enum(['Include', 'Only'])
     .optional()
     .describe(
-      'Bring back the missing users and roles of each "db.*" in namespaces, with their old passwords. Include needs replace or restoreAs. Only restores no collections. Snapshots only.',
+      'Without namespaces, Include keeps all users of the backup with their old passwords, also deleted ones and those of another database. With namespaces, it brings back the missing users and roles of each "db.*" from a snapshot, and needs replace or restoreAs. Only does that, and restores no collections.',
     ),
 });
 

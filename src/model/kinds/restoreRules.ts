@@ -59,6 +59,7 @@ function newNamesProblem(names: RestoreNames): string | null {
 
 function userProblems(spec: Loose, given: (field: string) => boolean): readonly Problem[] {
   const from = listAt(spec, 'namespaces').map(String);
+  if (from.length === 0 && spec['users'] === 'Include') return [];
   if (!from.some(isWholeDatabase))
     return [
       { path: 'spec.users', message: 'needs an application database in spec.namespaces, such as "shop.*"' },

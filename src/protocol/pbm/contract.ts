@@ -1,7 +1,9 @@
 /** The goal, jobs and facts of Percona Backup for MongoDB (PBM). Times are Unix milliseconds. */
+
 import { z } from 'zod';
 import { backupInfo } from '../backupInfo.ts';
 import { backupOrigin } from '../backupOrigin.ts';
+import { disabledUserFields } from '../dataDirectory.ts';
 import { login } from '../login.ts';
 import { checkedRanges } from '../oplogRanges.ts';
 import {
@@ -89,8 +91,7 @@ export const pbmJobs = {
     physical: storage.exactOptional(),
     /** The lowest memory limit of the members, if they have one. */
     memoryBytes: number.exactOptional(),
-    /** Users, as `db.name`, whose passwords a logical restore disables. */
-    replacedPasswords: list(text).exactOptional(),
+    ...disabledUserFields,
     /** Until the data of a full logical restore is complete, only these users of `admin` can log in. */
     admittedUsers: list(text).exactOptional(),
     /** Leaves the oplog and the result as PBM has them. */

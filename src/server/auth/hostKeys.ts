@@ -147,6 +147,10 @@ export async function recordHostRevocation(store: Store, name: string, at: Milli
   if (!isDedicatedHost(name)) await recordRevocation(store, { kind: 'host', name }, at);
 }
 
+/** Returns false if the Host does not exist. Its agent must join again. */
+export const removeHostKeys = (store: Store, name: string): Promise<boolean> =>
+  updateKeys(store, name, () => []);
+
 /** Removes the state row of a deleted Host. */
 export async function forgetHost(store: Store, uid: string): Promise<void> {
   const state = await store.loadState(uid);

@@ -13,6 +13,7 @@ import { collectIndexUse } from '../features/queries/useCollector.ts';
 import { cleanEarlierRecords } from '../features/recovery/earlierRecords.ts';
 import { watchOriginals } from '../features/recovery/originalWatch.ts';
 import { keepRecords } from '../features/recovery/recordKeeper.ts';
+import { keepLocalCopy } from '../features/revocations/localCopy.ts';
 import { watchSuccessors } from '../features/rollback/successorWatch.ts';
 import { resolveStoredVersions } from '../objects/versions.ts';
 import { scheduleStateBackups } from '../stateScheduler.ts';
@@ -38,6 +39,7 @@ export function startBackgroundWork(
   );
   const deps = { ...core, provider, storages, archiveEnds };
   scheduleStateBackups({ ...options, ...core });
+  resources.defer(keepLocalCopy(core, options.dataDir));
   keepRecords(deps);
   readBackupsBack(deps);
   cleanEarlierRecords(deps);

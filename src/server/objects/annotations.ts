@@ -11,6 +11,7 @@ import { FIND_EARLIER_DATA_ANNOTATION } from '../../model/kinds/storageSource.ts
 import {
   APPROVAL_ANNOTATION,
   KEPT_ANNOTATION,
+  LEFT_ANNOTATION,
   WARNINGS_ANNOTATION,
 } from '../../mongodb/effects/core/names.ts';
 import { RESULT_ANNOTATIONS } from '../../store/schema7/taskResults.ts';
@@ -24,7 +25,7 @@ const CONVERTED: ReadonlySet<string> = new Set([
   FIND_EARLIER_DATA_ANNOTATION,
 ]);
 /** Recomputed on every apply. */
-const COMPUTED: ReadonlySet<string> = new Set([WARNINGS_ANNOTATION, KEPT_ANNOTATION]);
+const COMPUTED: ReadonlySet<string> = new Set([WARNINGS_ANNOTATION, KEPT_ANNOTATION, LEFT_ANNOTATION]);
 /** The annotations that the server changes by itself. An outdated value of one in an exported object causes no warning. */
 const REPORTED: ReadonlySet<string> = new Set([APPROVAL_ANNOTATION, ...RESULT_ANNOTATIONS]);
 

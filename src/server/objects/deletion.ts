@@ -3,9 +3,13 @@
 import { malformed, permanent } from '../../base/error.ts';
 import { refuseLosses } from '../../base/losses.ts';
 import type { Loss } from '../../base/lossKinds.ts';
+import { listAll } from '../../engine/listAll.ts';
 import { isKind, type ObjectChange, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import { refuseProtected } from '../../model/kinds/deletion.ts';
-import { KEPT_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import { userCredential } from '../../mongodb/effects/changes/users/userObjects.ts';
+import { KEPT_ANNOTATION, LEFT_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import { databaseKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
+import { recordRevocation } from '../../security/revocations.ts';
 import { recordHostRevocation } from '../auth/hostKeys.ts';
 import type { ApiDeps } from '../deps.ts';
 import { refuseStrandingDeletion } from './adoption.ts';
@@ -51,8 +55,21 @@ export async function deleteObject(
     refuseLosses(losses);
     if (await droppedTask(deps, object, options.by)) return { object: null, losses };
     if (key.kind === 'Host') await recordHostRevocation(deps.store, key.name, deps.clock.now());
+    if (isKind(object, 'MongoDBUser')) await revokeLeftUser(deps, object);
     return { object: await replaced(deps, object, change), losses };
   });
+}
+
+/**
+ * No database drops the user of a deleted one, but its backups still have that user. A trial recovery has no backups, so
+ * cleaning up after it revokes nothing.
+ */
+async function revokeLeftUser({ store, clock }: ApiDeps, user: StoredObject<'MongoDBUser'>): Promise<void> {
+  const [uid, database] = [user.metadata.annotations[LEFT_ANNOTATION], databaseKeyOf(user)];
+  if (uid === undefined) return;
+  const backups = await listAll(store, 'Backup', { namespace: database.namespace });
+  if (backups.some(({ status }) => status?.source?.uid === uid))
+    await recordRevocation(store, userCredential('user', database, user.spec), clock.now());
 }
 
 /** Drops a task in the caller's name, for its events. False for other kinds and tasks without locks. */

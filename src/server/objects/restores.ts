@@ -13,6 +13,7 @@ import type { Restore } from '../../model/kinds/restore.ts';
 import { copiesCollections, newNameOf, OLD_NAMES } from '../../model/kinds/restoreNames.ts';
 import { valueAt } from '../../model/schema/paths.ts';
 import { databaseKeyOf, storageKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
+import { knownAccess } from '../../mongodb/effects/protection/restore/knownAccess.ts';
 import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/protection/restore/objects.ts';
 import { awaitsClone } from '../../mongodb/plan/core/activity/restore.ts';
 import { initialState } from '../../mongodb/plan/core/state.ts';
@@ -66,7 +67,8 @@ export async function requestOf(
     backup?.status?.rangeEndCode === 'SegmentLost'
       ? await listAll(deps.store, 'Backup', { namespace: backup.metadata.namespace })
       : [];
-  return restoreRequest({ namespace, name, uid: 'new' }, spec, backup, storage, others);
+  const access = knownAccess(deps.informer, { namespace, name: spec.mongodbResourceRef.name }, backup);
+  return { ...restoreRequest({ namespace, name, uid: 'new' }, spec, backup, storage, others), access };
 }
 
 async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promise<readonly Problem[]> {

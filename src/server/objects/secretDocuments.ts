@@ -7,6 +7,7 @@ import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
 import { PUBLISHED_PASSWORDS, REPLACE_PASSWORD_ANNOTATION } from '../../model/kinds/storagePassword.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { allows, type Identity } from '../../security/grants.ts';
+import { findBar, listRevocations } from '../../security/revocations.ts';
 import type { ApiDeps } from '../deps.ts';
 import { refuseNeededSecret } from './backupDeletions.ts';
 import { passwordWarnings } from './backups.ts';
@@ -68,10 +69,10 @@ function refusePublished(
 /** Stores changed values and removes omitted keys. Throws `Refused` for a managed secret, or if backups would lose their password. */
 export async function applySecret(
   deps: PasswordDeps,
-  secret: SecretDocument,
+  given: SecretDocument,
   { dryRun, by, isChosen = by !== null }: Conditions,
 ): Promise<{ readonly outcome: Outcome; readonly warnings: readonly Problem[] }> {
-  const { namespace, name, values } = secret;
+  const { namespace, name } = given;
   const known = await keysOf(deps, namespace, name);
   if (by !== null) await refuseManagedSecret(deps.store, namespace, name);
   await refuseOwned(deps, namespace, name, known, 'written');
@@ -80,6 +81,8 @@ export async function applySecret(
     const message = 'may be unchanged: a dry run compares the values of a Secret only for the role admin';
     return { outcome: 'configured', warnings: [{ path: 'data', message }] };
   }
+  const { secret, warnings: barred } = await withoutBarredPasswords(deps, given);
+  const { values } = secret;
   const changed = await changedKeys(deps, secret);
   if (isChosen) refusePublished(secret, changed);
   const published = known.includes(OWNER_KEY) ? PUBLISHED_KEYS : [];
@@ -89,7 +92,7 @@ export async function applySecret(
   const pathOf = (key: string): string => namedSecret(namespace, name, key);
   const changes = new Map([...changed, ...dropped].map((key) => [pathOf(key), values[key] ?? null]));
   if (!secret.replacesPassword) await refuseLostPassword(deps, namespace, changes);
-  const warnings = await passwordWarnings(deps.store, secret);
+  const warnings = [...barred, ...(await passwordWarnings(deps.store, secret))];
   if (dryRun || outcome === 'unchanged') return { outcome, warnings };
   if (by !== null) {
     await noteValues(deps, namespace, new Map(changed.map((key) => [pathOf(key), values[key] ?? null])), by);
@@ -102,6 +105,35 @@ export async function applySecret(
     if (value !== undefined) await deps.secrets.put(namedSecret(namespace, name, key), value);
   }
   return { outcome, warnings };
+}
+
+/** Keeps the stored value in place of a password that a reset has replaced, which the user's own file may still have. */
+async function withoutBarredPasswords(
+  deps: SecretDeps,
+  secret: SecretDocument,
+): Promise<{ readonly secret: SecretDocument; readonly warnings: readonly Problem[] }> {
+  const values = { ...secret.values };
+  const warnings: Problem[] = [];
+  const changed = await changedKeys(deps, secret);
+  const records = changed.length === 0 ? [] : await listRevocations(deps.store);
+  for (const [key, value] of Object.entries(secret.values).filter(([key]) => changed.includes(key))) {
+    const path = namedSecret(secret.namespace, secret.name, key);
+    const record = await findBar(records, path, value);
+    if (record === undefined) continue;
+    const stored = await deps.secrets.get(path);
+    const cause = `is a password of ${record.name} that a reset has replaced`;
+    if (stored === null)
+      throw refused(
+        `key ${key} of Secret ${secret.namespace}/${secret.name} ${cause}`,
+        'write a new password into the file',
+      );
+    values[key] = stored;
+    warnings.push({
+      path: `stringData.${key}`,
+      message: `${cause}, so the current one stays; update the file, or set the old password with belay reset-password --password-file`,
+    });
+  }
+  return { secret: { ...secret, values }, warnings };
 }
 
 /**

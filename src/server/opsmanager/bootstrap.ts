@@ -66,9 +66,7 @@ async function storeKey(deps: ApiDeps, { orgId, orgName, publicKey, privateKey }
   await createOrganization(deps.store, { id: orgId, name: orgName });
   const stored = await readKey(deps, publicKey);
   const unchanged =
-    stored?.key.orgId === orgId &&
-    !stored.key.disabled &&
-    stored.digest.reveal() === keyDigest(publicKey, privateKey);
+    stored?.key.orgId === orgId && stored.digest.reveal() === keyDigest(publicKey, privateKey);
   const key = { publicKey, description: 'bootstrap', orgId, namespaces: null, readOnly: false };
   if (!unchanged) await saveKey(deps, { ...key, bootstrap: true }, privateKey);
   for (const other of await listKeys(deps.store))

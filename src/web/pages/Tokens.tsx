@@ -126,9 +126,9 @@ function TokenList({
                   )
                   .join(', '),
               Created: ({ createdAt }) => <Ago time={createdAt} />,
-              Expires: ({ expiresAt }) =>
-                Date.parse(expiresAt ?? '') <= Date.now() ? (
-                  <Pill>Expired</Pill>
+              Expires: ({ expiresAt, disabled }) =>
+                disabled || Date.parse(expiresAt ?? '') <= Date.now() ? (
+                  <Pill>{disabled ? 'Disabled' : 'Expired'}</Pill>
                 ) : (
                   <Ago time={expiresAt} otherwise="Never" />
                 ),

@@ -145,11 +145,25 @@ async function allNamespaces(context: CommandContext, as: Login): Promise<readon
   return [...new Set([...listed, ...registered.filter(isApplicationDatabase)])].map((name) => `${name}.*`);
 }
 
-export function resetUsers(
+export async function resetUsers(
   context: CommandContext,
   command: CommandOf<'resetUsers'>,
 ): Promise<CommandOutcome> {
   // The server logs out the connections of users that were replaced.
   context.clients.clear();
-  return reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: internalLogin(context.config) });
+  const as = internalLogin(context.config);
+  const { drop, dropAllBut } = command;
+  const all = drop.length === 0 && dropAllBut === undefined ? [] : await listUsers(admin(context, as));
+  // Most of the revoked users that a restore names are not in its data.
+  const unwanted = all.filter(
+    ({ user, db }) =>
+      drop.some((named) => named.user === user && named.db === db) ||
+      (dropAllBut !== undefined && !(db === 'admin' && dropAllBut.includes(user))),
+  );
+  return reconcileUsers(context, { ...command, kind: 'reconcileUsers', as, drop: unwanted });
+}
+
+async function listUsers(adminDb: Db): Promise<readonly { readonly user: string; readonly db: string }[]> {
+  const { users } = await adminDb.command({ usersInfo: { forAllDBs: true } });
+  return users.map(({ user, db }: Document) => ({ user, db }));
 }

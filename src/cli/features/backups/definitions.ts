@@ -188,7 +188,10 @@ export function restoreCommands(program: CliCommand): void {
         'swap the collections from a snapshot in for the current ones, without downtime',
       ).conflicts('as'),
     )
-    .option('--users', 'with --replace or --as, also bring back the missing users and roles of each db.*')
+    .option(
+      '--users',
+      "also bring back deleted users and another database's; with --replace or --as, the missing users and roles of each db.*",
+    )
     .addOption(
       new Option('--users-only', 'bring back only those users and roles, and no collections').conflicts([
         'users',

@@ -77,21 +77,19 @@ export async function restore(
   const storeUrl = options.store ?? storeUrlOf(dataDir);
   const folder = options.filename && (await folderIn(options.filename, io));
   const restored = await withTemporaryFile(dataDir, async (download) => {
-    if (folder)
-      await (await import('../../../server/features/state/files.ts')).downloadBackup(
-        folder,
-        file,
-        masterKey,
-        download,
-      );
+    const revocations =
+      folder &&
+      (await (
+        await import('../../../server/features/state/files.ts')
+      ).downloadBackup(folder, file, masterKey, download));
     const source = folder ? download : file;
     if (options.check) return checkState(source, dataDir, masterKey);
-    return restoreState(source, { storeUrl, dataDir, masterKey }, options.replace);
+    return restoreState(source, { storeUrl, dataDir, masterKey }, options.replace, revocations);
   });
   if (typeof restored === 'string') return io.out(`this machine can restore the state of ${restored}\n`);
   if (restored.replaced !== null) io.out(`moved the previous store to ${restored.replaced}\n`);
   io.out(`restored the state of ${restored.createdAt}\n`);
-  printChanges(restored, io);
+  printChanges(restored, dataDir, io);
   io.out(
     `next: start the control plane with the same master key${restored.hasOnlyProjects ? `; ${OPERATOR_RESUMES}` : `, then ${APPLY}`}\n`,
   );
@@ -107,20 +105,46 @@ async function folderIn(files: readonly string[], io: Io): Promise<StorageTarget
   return declaredFolder(checked);
 }
 
-function printChanges(changes: Awaited<ReturnType<typeof adoptState>>, io: Io): void {
+type Changes = Awaited<ReturnType<typeof adoptState>>;
+type Affected = Changes['revoked'][number];
+
+const NOUNS = {
+  token: 'token',
+  apiKey: 'API key',
+  host: 'host',
+  user: 'mongodbuser',
+  password: 'the password of mongodbuser',
+};
+
+const describe = ({ kind, name, description }: Affected): string =>
+  `${NOUNS[kind]} ${name}${description === undefined ? '' : ` (${description})`}`;
+
+function printAccess({ revoked, disabled, mayLackRecords }: Changes, dataDir: string, io: Io): void {
+  for (const each of revoked) io.out(`${describe(each)} stays revoked\n`);
+  for (const each of disabled) io.out(`disabled ${describe(each)}\n`);
+  if (mayLackRecords)
+    io.out('later revocations may be lost: check the hosts, users and Secrets before you end the pause\n');
+  if (disabled.length > 0)
+    io.out(
+      `to enable the tokens that are still valid, use the token in ${dataDir}/admin.token to run: belay token confirm ID\n`,
+    );
+}
+
+function printChanges(changes: Changes, dataDir: string, io: Io): void {
   for (const name of changes.paused) io.out(`paused mongodb ${name}\n`);
   for (const name of changes.droppedOperations) io.out(`dropped queued operation ${name}\n`);
   for (const name of changes.abandonedRestores)
     io.out(`dropped restore ${name}, whose outcome is unknown: check the status of its database\n`);
+  printAccess(changes, dataDir, io);
 }
 
 export async function adopt(
   { data, store, force }: Options & { readonly force?: boolean },
   io: Io,
 ): Promise<void> {
-  const adopted = await adoptState(store ?? storeUrlOf(data), force === true);
+  const adopted = await adoptState(store ?? storeUrlOf(data), resolve(data), force === true);
   io.out('adopted the store\n');
-  printChanges(adopted, io);
+  printChanges(adopted, resolve(data), io);
   io.out(adopted.hasOnlyProjects ? `${OPERATOR_RESUMES}\n` : `next: ${APPLY}, which ends the pause\n`);
 }
 

@@ -18,6 +18,8 @@ export const REQUESTED_BY_ANNOTATION = 'belay.dev/requested-by';
 export const CANCEL_ANNOTATION = 'belay.dev/cancel-requested';
 /** Set by `belay delete --keep-volumes`, and removed when the cluster resumes. */
 export const KEPT_ANNOTATION = 'belay.dev/kept-by-delete';
+/** On a MongoDBUser: the uid of its deleted database. Applying the MongoDBUser again removes it. */
+export const LEFT_ANNOTATION = 'belay.dev/database-deleted';
 /** A JSON array of admission warnings, which the status repeats. */
 export const WARNINGS_ANNOTATION = 'belay.dev/warnings';
 

@@ -103,10 +103,10 @@ export async function setKeyDisabled(
 
 export async function revokeKey(deps: KeyDeps & Pick<ApiDeps, 'clock'>, publicKey: string): Promise<void> {
   await recordRevocation(deps.store, { kind: 'apiKey', name: publicKey }, deps.clock.now());
-  await removeKey(deps, publicKey);
+  await removeKey(deps.store, publicKey);
 }
 
-export async function removeKey({ store, secrets }: KeyDeps, publicKey: string): Promise<void> {
+export async function removeKey(store: Store, publicKey: string): Promise<void> {
   await store.update(recordKey(KEY, publicKey), { delete: true }).catch(ignoring('NotFound'));
-  await secrets.delete(digestSecret(publicKey));
+  await store.deleteSealed(digestSecret(publicKey));
 }

@@ -3,11 +3,16 @@
 import type { Recovery } from '../../../api/recovery.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, permanent } from '../../../base/error.ts';
+import { judgeAccess, type Revocation, revokedSince } from '../../../base/revocations.ts';
 import { secret } from '../../../base/secret.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
-import { credentialSecret, passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import {
+  credentialSecret,
+  passwordSecret,
+  userCredential,
+} from '../../../mongodb/effects/changes/users/userObjects.ts';
 import type { Inheritance } from '../../../mongodb/effects/core/credentials.ts';
 import { NAMED_SECRETS, namedSecret, recoverySecrets } from '../../../mongodb/effects/core/names.ts';
 import { pathOf } from '../../../mongodb/effects/core/objectIndex.ts';
@@ -15,6 +20,7 @@ import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalo
 import { addressesIn } from '../../../mongodb/plan/protection/recovery/applications.ts';
 import { type DatabaseRecord, secretNamesIn } from '../../../mongodb/plan/protection/recovery/record.ts';
 import { type Identity, requireRole } from '../../../security/grants.ts';
+import { findBar, importRevocations, listRevocations } from '../../../security/revocations.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { noteOrigin, secretOrigin } from '../../objects/secretOrigins.ts';
 import { approvalOf, storagePasswordOf } from '../../objects/storageApproval.ts';
@@ -69,12 +75,18 @@ const secretOf = (key: string): string => key.slice(0, key.indexOf('/'));
 const secretsAmong = (keys: readonly string[]): string[] => [...new Set(keys.map(secretOf))];
 const pathIn = (namespace: string, key: string): string => `${NAMED_SECRETS}${namespace}/${key}`;
 
+/** A record speaks only for the users of the database that it recovers, which may be in another namespace now. */
+const revocationsIn = ({ revocations = [] }: DatabaseRecord, database: Database): readonly Revocation[] =>
+  revocations.flatMap((record) =>
+    record.database === undefined ? [] : { ...record, database: pathOf(database) },
+  );
+
 /** Sorts the recorded keys by what has become of them. Those with the recorded value are left out. */
 async function compareSecrets(
   deps: Deps,
   database: Database,
   record: DatabaseRecord,
-): Promise<Record<'missing' | 'changed' | 'deleted', readonly string[]>> {
+): Promise<Record<'missing' | 'changed' | 'deleted' | 'barred', readonly string[]>> {
   const { namespace } = database;
   // A MongoDBUser that is applied with its database gets a new password at once, while the applications have the recorded one.
   const generated = (await listAll(deps.store, 'MongoDBUser', { namespace }))
@@ -83,7 +95,8 @@ async function compareSecrets(
         user.spec.passwordSecretKeyRef === undefined && pathOf(databaseKeyOf(user)) === pathOf(database),
     )
     .map(passwordSecret);
-  const [missing, changed, deleted]: [string[], string[], string[]] = [[], [], []];
+  const revocations = await listRevocations(deps.store);
+  const [missing, changed, deleted, barred]: [string[], string[], string[], string[]] = [[], [], [], []];
   for (const [key, value] of Object.entries(record.secrets)) {
     const path = pathIn(namespace, key);
     const stored = await deps.secrets.get(path);
@@ -95,13 +108,15 @@ async function compareSecrets(
       origin === null &&
       (await deps.secrets.get(namedSecret(namespace, secretOf(key), 'connectionString.standard'))) === null;
     if (origin === 'deleted') deleted.push(key);
-    else (stored === null || isUnused ? missing : changed).push(key);
+    else if (stored !== null && !isUnused) changed.push(key);
+    else ((await findBar(revocations, path, secret(value))) ? barred : missing).push(key);
   }
   // The recorded CA must not be added to a Secret that has a new certificate.
   return {
     missing: missing.filter((key) => !changed.includes(`${secretOf(key)}/tls.crt`)),
     changed,
     deleted,
+    barred,
   };
 }
 
@@ -143,7 +158,11 @@ async function restoreSecrets(
   { caller, mode }: Purpose,
 ): Promise<Inherited> {
   const { namespace } = database;
-  const { missing, changed, deleted } = await compareSecrets(deps, database, record);
+  const { missing, changed, deleted, barred } = await compareSecrets(deps, database, record);
+  await importRevocations(
+    deps.store,
+    revokedSince(revocationsIn(record, database), await listRevocations(deps.store)),
+  );
   await refuseExposure(
     deps,
     namespace,
@@ -172,6 +191,9 @@ async function restoreSecrets(
     notes: [
       ...secretsAmong(deleted).map(
         (name) => `Secret ${name} does not return, because it was deleted; if it is needed, apply it`,
+      ),
+      ...secretsAmong(barred).map(
+        (name) => `Secret ${name} does not return, because its password was replaced since`,
       ),
       ...(record.withheld
         ? ["the record has no secrets, so the users' Secrets and the CA do not return"]
@@ -207,14 +229,22 @@ export async function restoreUsers(
     `MongoDBUser ${name} was not created, but its database user keeps its password: ${cause}`;
   const users: string[] = [];
   const notes = record.otherUsers.map((name) => unmanaged(name, 'it was in another namespace'));
+  const key = { namespace, name: database };
+  const revoked = revokedSince(await listRevocations(store), revocationsIn(record, key));
+  const verdictOn = judgeAccess({ current: [], revoked });
   for (const user of record.users) {
     const name = textAt(user, 'metadata', 'name') ?? '';
     const existing = await store.get({ kind: 'MongoDBUser', namespace, name });
     if (existing?.spec.mongodbResourceRef.name === database) continue;
     const metadata = { ...mapAt(user, 'metadata'), namespace };
     const spec = { ...mapAt(user, 'spec'), mongodbResourceRef: { name: database } };
+    const document = { metadata, spec } as StoredObject<'MongoDBUser'>;
+    if (verdictOn(userCredential('user', key, document.spec)) === 'revoked') {
+      notes.push(`MongoDBUser ${name} does not return, because it was deleted; if it is needed, apply it`);
+      continue;
+    }
     // Without its Secret, the MongoDBUser would never be Ready, or would replace the password that the applications have.
-    const path = credentialSecret({ metadata, spec } as StoredObject<'MongoDBUser'>);
+    const path = credentialSecret(document);
     if (path !== null && (await secrets.get(path)) === null) {
       notes.push(unmanaged(name, 'its Secret is missing'));
       continue;

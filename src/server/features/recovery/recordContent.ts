@@ -1,5 +1,6 @@
 /** Collects the record of a database. It has the secrets with which applications continue unchanged, but never those of a storage. */
 
+import { identityOf, REVOCATION_KIND } from '../../../base/revocations.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
 import { editable } from '../../../model/schema/editable.ts';
@@ -117,7 +118,13 @@ export async function recordContent(
   // A database of Belay 0.1.0 may still use the control plane's CA, whose key must stay in the store.
   const isShared = deps.ca.authority.trust.includes(authority.authority.issuer);
   const ca = usesCa && !isShared ? await deps.secrets.get(databaseCaSecret(state.uid)) : null;
+  const revocations = deps.informer
+    .all(REVOCATION_KIND)
+    .filter(({ spec }) => spec.database === pathOf(database.metadata))
+    .map(({ spec: { barred, ...revocation } }) => ({ ...revocation, ...(barred && !withheld && { barred }) }))
+    .toSorted((a, b) => identityOf(a).localeCompare(identityOf(b)));
   const record = {
+    ...(revocations.length > 0 && { revocations }),
     database: documentOf(database),
     users: own.map(documentOf),
     otherUsers: users.filter((user) => !own.includes(user)).map(({ metadata }) => pathOf(metadata)),

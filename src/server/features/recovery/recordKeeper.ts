@@ -4,6 +4,7 @@ import { hash } from 'node:crypto';
 import { equalValues } from '../../../base/equal.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { waitingPeriod } from '../../../base/periods.ts';
+import { REVOCATION_KIND } from '../../../base/revocations.ts';
 import { HOUR, type Millis, SECOND } from '../../../base/units.ts';
 import type { Engine } from '../../../engine/engine.ts';
 import { isChangeOf, isEdit, type ObjectChanged } from '../../../engine/informer.ts';
@@ -129,6 +130,10 @@ function affectedBy({ engine: { informer } }: Deps, change: ObjectChanged): read
     const sharing = informer.all('BackupStorage').filter((other) => overlap(object, other));
     const namespaces = new Set([object, ...sharing].map(({ metadata }) => metadata.namespace));
     return informer.all('MongoDB').filter(({ metadata }) => namespaces.has(metadata.namespace));
+  }
+  if (isKind(object, REVOCATION_KIND)) {
+    const [namespace = '', name = ''] = object.spec.database?.split('/') ?? [];
+    return [informer.get({ kind: 'MongoDB', namespace, name })];
   }
   const isJob = isKind(object, 'Backup') || isKind(object, 'Restore') || isKind(object, 'Operation');
   return isKind(object, 'MongoDBUser') ||

@@ -8,11 +8,14 @@ import { createGunzip, createGzip } from 'node:zlib';
 import { Decrypter, Encrypter } from 'age-encryption';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { withStorageProgress } from '../../../backup/stored/run.ts';
+import { attempt } from '../../../base/attempt.ts';
 import { BelayError, notFound, permanent, usage } from '../../../base/error.ts';
 import { Redactor } from '../../../base/redact.ts';
+import { type Revocation, revokedSince } from '../../../base/revocations.ts';
 import { type Bytes, formatList, type Millis } from '../../../base/units.ts';
+import { parseRevocations } from '../../../model/kinds/revocation.ts';
 import { type StorageTarget, storageLocation } from '../../../protocol/storage.ts';
-import { keyId, type MasterKey } from '../../../security/seal.ts';
+import { keyId, type MasterKey, seal, unseal } from '../../../security/seal.ts';
 
 /** The passphrase is random, so stretching it adds nothing. */
 const SCRYPT_WORK_FACTOR = 10;
@@ -24,6 +27,9 @@ const NAME = /^[^/]+\/\d{8}T\d{9}Z-[0-9a-f]+\.db\.gz\.age$/;
  * clock that may have been wrong. The names themselves stay as releases up to 0.5.0 read and write them.
  */
 const SEQUENCE_FILE = 'sequence.txt';
+
+/** Has an installation's revocations, also those that are later than its backups. */
+const REVOCATIONS_FILE = 'revocations';
 
 const suffixOf = (key: MasterKey): string => `-${keyId(key)}.db.gz.age`;
 const installationOf = (name: string): string => name.slice(0, name.indexOf('/') + 1);
@@ -135,6 +141,33 @@ export async function storeBackup(
 export const uploadBackup = (folder: StorageTarget, upload: Upload, signal: AbortSignal): Promise<Bytes> =>
   inFolder(folder, signal, (files, advance) => storeBackup(files, upload, advance));
 
+/** Empty if the file is missing, damaged or sealed with another key. */
+async function readRevocations(
+  files: StorageFiles,
+  directory: string,
+  key: MasterKey,
+): Promise<readonly Revocation[]> {
+  const sealed = await files.read(directory + REVOCATIONS_FILE);
+  return sealed ? parseRevocations(attempt(() => unseal(key, REVOCATIONS_FILE, sealed).reveal(), '')) : [];
+}
+
+/** Adds to the stored records, because this store may be older than they are. */
+export const uploadRevocations = (
+  folder: StorageTarget,
+  {
+    installation,
+    records,
+    key,
+  }: { readonly installation: string; readonly records: readonly Revocation[]; readonly key: MasterKey },
+  signal: AbortSignal,
+): Promise<void> =>
+  inFolder(folder, signal, async (files) => {
+    const stored = await readRevocations(files, `${installation}/`, key);
+    if (revokedSince(records, stored).length === 0) return;
+    const all = JSON.stringify(revokedSince([...stored, ...records], []));
+    await files.write(`${installation}/${REVOCATIONS_FILE}`, Buffer.from(seal(key, REVOCATIONS_FILE, all)));
+  });
+
 function choose(all: readonly string[], wanted: string, key: MasterKey): string {
   if (all.length === 0) throw notFound('the storage has no state backup', 'check its bucket and prefix');
   const own = all.filter((name) => name.endsWith(suffixOf(key)));
@@ -155,13 +188,13 @@ function choose(all: readonly string[], wanted: string, key: MasterKey): string 
   );
 }
 
-/** Decrypts the backup `wanted`, which may be `latest`, into `file`. */
+/** Decrypts the backup `wanted`, which may be `latest`, into `file`. Returns the revocations that are stored beside it. */
 export const downloadBackup = (
   folder: StorageTarget,
   wanted: string,
   key: MasterKey,
   file: string,
-): Promise<void> =>
+): Promise<readonly Revocation[]> =>
   inFolder(folder, new AbortController().signal, async (files) => {
     const all = await namesIn(files, '');
     const name = choose(all, wanted, key);
@@ -175,4 +208,5 @@ export const downloadBackup = (
         previous && `if it is damaged, restore ${previous}`,
       );
     });
+    return readRevocations(files, installationOf(name), key);
   });

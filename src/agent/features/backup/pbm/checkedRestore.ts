@@ -29,7 +29,7 @@ import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { causeOfOutput } from '../../../../model/kinds/restoreCause.ts';
 import { REPLAY_FAILED, UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
-import { disablePasswords } from '../../../core/database/disabledPasswords.ts';
+import { disablePasswords, disablesUsers } from '../../../core/database/disabledPasswords.ts';
 import { returnLogins, withholdLogins } from '../../../core/database/withheldAccess.ts';
 import type { JobResult } from '../queue/queue.ts';
 import type { TransferJob } from './cli.ts';
@@ -217,9 +217,9 @@ async function checkDocuments(client: MongoClient, { corrections, sample }: Insp
 }
 
 async function admitAccounts(context: JobContext, job: RestoreJob): Promise<void> {
-  const { admittedUsers = [], replacedPasswords } = job;
+  const { admittedUsers = [] } = job;
   if (!context.entry().accountsAdmitted)
-    await onOwnPrimary(context, (client) => admitStagedAccounts(client, admittedUsers, replacedPasswords));
+    await onOwnPrimary(context, (client) => admitStagedAccounts(client, admittedUsers, job));
   context.save({ accountsAdmitted: true });
   await onOwnPrimary(context, dropStaging);
 }
@@ -257,9 +257,7 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
       ([name, { corrections }]) =>
         [name, { name: targets.get(name) ?? name, changes: corrections.settings }] as const,
     );
-    const settings = await retrying(context, () =>
-      completeRestore(context, target, new Map(restored), job.replacedPasswords),
-    );
+    const settings = await retrying(context, () => completeRestore(context, target, new Map(restored), job));
     return { state: 'succeeded', message: '', ...(settings && { settings }) };
   } catch (error) {
     const cause =
@@ -281,17 +279,18 @@ const SWEEP_INTERVAL: Millis = 20;
  */
 async function withLoginsDisabled<T>(
   { access, collections, signal }: JobContext,
-  { replacedPasswords, admittedUsers }: RestoreJob,
+  job: RestoreJob,
   restore: () => Promise<T>,
 ): Promise<T> {
-  if (replacedPasswords === undefined && admittedUsers === undefined) return restore();
+  const { admittedUsers } = job;
+  if (!disablesUsers(job) && admittedUsers === undefined) return restore();
   let running = true;
   const sweep = async (client: MongoClient): Promise<void> => {
     for (let last = false; !last; await sleep(SWEEP_INTERVAL)) {
       last = !running;
       for (const collection of ['pbmRUsers', 'system.users']) {
         if (admittedUsers) await withholdLogins(client, admittedUsers, collection);
-        if (replacedPasswords) await disablePasswords(client, replacedPasswords, collection);
+        await disablePasswords(client, job, collection);
       }
     }
   };

@@ -61,7 +61,7 @@ export class KeptConfig {
         .db('local')
         .collection('system.replset')
         .replaceOne({ 'settings.replicaSetId': { $exists: false } }, config);
-      if (member.data?.replacedPasswords) await disablePasswords(client, member.data.replacedPasswords);
+      await disablePasswords(client, member.data ?? {});
     });
   }
 

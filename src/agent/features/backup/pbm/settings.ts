@@ -1,4 +1,5 @@
 /** The settings of a backup that PBM took: its record, those in its dump, and their comparison with a restore. */
+
 import { BSON, type Document } from 'mongodb';
 import { readDumpIndex } from '../../../../backup/pbm/dump/dumps.ts';
 import { SUFFIXES } from '../../../../backup/pbm/layout.ts';
@@ -12,6 +13,8 @@ import { documentsOf, MissingFile } from '../../../../backup/storage/documents.t
 import { readParsed, type StorageFiles } from '../../../../backup/storage/files.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
 import type { ClusterSettings } from '../../../../protocol/databaseSettings.ts';
+import type { DisabledUsers } from '../../../../protocol/dataDirectory.ts';
+import { isDisabledUser } from '../../../core/database/disabledPasswords.ts';
 import { compareWithRecord, recordSchema, type SettingsRecord } from '../../databaseSettings/record.ts';
 import type { JobContext } from './context.ts';
 import { repairShards } from './shardedRepair.ts';
@@ -124,13 +127,13 @@ export async function completeRestore(
   { access, progress }: JobContext,
   target: RestoreTarget,
   sets: ReadonlyMap<string, RestoredSet>,
-  disabledUsers: readonly string[] = [],
+  disabled: DisabledUsers = {},
 ): Promise<ClusterSettings | undefined> {
   const { meta, namespaces = [] } = target;
   const full = namespaces.length === 0;
   const record = await access.withStorage((files) => readStoredRecord(files, meta.name));
   const isDisabled = (scope: string, name: string): boolean =>
-    scope === 'admin.system.users' && disabledUsers.includes(name);
+    scope === 'admin.system.users' && isDisabledUser(disabled, name);
   const includes = (key: string): boolean =>
     isCollectionKey(key)
       ? isSelected(target, ...splitKey(key))

@@ -3,6 +3,7 @@
  * the data, and would put them in place before it replays the oplog. For a backup of selected namespaces it does not, so the
  * backup's alias has a selection that includes everything.
  */
+
 import { Readable } from 'node:stream';
 import type { Db, MongoClient } from 'mongodb';
 import { NotRestorable } from '../../../../backup/pbm/replay/inspect.ts';
@@ -11,6 +12,7 @@ import { rawDocuments } from '../../../../collections/cursor.ts';
 import { insertRaw } from '../../../../collections/oplog/insert.ts';
 import { MAJORITY, NAMESPACE_NOT_FOUND, unless } from '../../../../driver/command.ts';
 import { BACKUP_ROLE } from '../../../../model/kinds/roleRules.ts';
+import type { DisabledUsers } from '../../../../protocol/dataDirectory.ts';
 import { UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { disablePasswords } from '../../../core/database/disabledPasswords.ts';
 
@@ -45,7 +47,7 @@ async function replaceWithStaged(admin: Db, collection: Accounts, spared: readon
 export async function admitStagedAccounts(
   client: MongoClient,
   own: readonly string[],
-  replacedPasswords: readonly string[] | undefined,
+  disabled: DisabledUsers,
 ): Promise<void> {
   const admin = client.db('admin');
   if (!(await admin.listCollections({ name: STAGED_ACCOUNTS['system.users'] }, { nameOnly: true }).hasNext()))
@@ -58,7 +60,7 @@ export async function admitStagedAccounts(
     .collection<{ _id: string }>('system.users')
     .distinct('roles.role', { _id: { $in: ids } });
   const backupRoles = roles.filter((role) => role.endsWith(BACKUP_ROLE)).map((role) => `admin.${role}`);
-  if (replacedPasswords) await disablePasswords(client, replacedPasswords, STAGED_ACCOUNTS['system.users']);
+  await disablePasswords(client, disabled, STAGED_ACCOUNTS['system.users']);
   await replaceWithStaged(admin, 'system.roles', backupRoles);
   await replaceWithStaged(admin, 'system.users', ids);
 }

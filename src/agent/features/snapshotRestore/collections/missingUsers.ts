@@ -73,7 +73,7 @@ export function compareAccounts<A extends Account>(
   const obstacleOf = (account: Account): string | null => {
     if (!unmanaged.has(account))
       return account.kind === 'user'
-        ? 'it belongs to a current or deleted MongoDBUser; to get it back, create that anew'
+        ? 'it belongs to a current or deleted MongoDBUser, or was revoked; to get it back, create that anew'
         : 'it is declared in spec.security.roles, and returns with the next change of that field';
     const holders = withInherited(account, roles);
     const absent = holders.find((holder) => !existing.has(keyOf(holder)) && !unmanaged.has(holder));

@@ -12,9 +12,9 @@ import type { Reconciler } from '../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../engine/status.ts';
 import type { Store } from '../../../../engine/store.ts';
 import { isWatched, watchedText } from '../../../../model/kinds/watch.ts';
-import { USER_FINALIZER } from '../../core/names.ts';
+import { LEFT_ANNOTATION, USER_FINALIZER } from '../../core/names.ts';
 import { databaseKeyOf } from '../../protection/backup/catalog/objects.ts';
-import type { UserSecrets } from './userObjects.ts';
+import { leftBehind, type UserSecrets } from './userObjects.ts';
 import { userPhaseStatus } from './userStatus.ts';
 
 export function orphanedUsers(
@@ -40,7 +40,11 @@ export function orphanedUsers(
     const { namespace, name } = databaseKeyOf(user);
     const missing = `MongoDB ${namespace}/${name} does not exist; the user will be created once it does`;
     const message = cluster === null ? missing : watchedText(namespace, name);
-    const drafted = userPhaseStatus(user, { phase: 'Pending', reason: 'ClusterNotFound', message });
+    const cause =
+      LEFT_ANNOTATION in user.metadata.annotations
+        ? leftBehind(user)
+        : { reason: 'ClusterNotFound', message };
+    const drafted = userPhaseStatus(user, { phase: 'Pending', ...cause });
     const value = withTransitionTimes(drafted, user.status, deps.clock.now());
     if (!equalValues(value, user.status)) await deps.store.commit({ fence, status: [{ key, uid, value }] });
     return null;

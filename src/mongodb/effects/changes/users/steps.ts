@@ -12,7 +12,7 @@ import type { State } from '../../../plan/core/types.ts';
 import { outcomeOf } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { giveLogins } from '../../core/memberConfigs.ts';
-import { stagedPasswords, USER_FINALIZER } from '../../core/names.ts';
+import { LEFT_ANNOTATION, stagedPasswords, USER_FINALIZER } from '../../core/names.ts';
 import { USER_ADMIN } from '../../core/systemUsers.ts';
 import { done, type EffectTable, failed, type Work } from '../../core/work.ts';
 import { changeUsers, invalidateRouterCaches, reconcileSystemUsers, rotateUsers } from './systemUsers.ts';
@@ -129,9 +129,10 @@ async function holdUser(work: Work, user: StoredObject): Promise<void> {
   if (latest?.metadata.uid !== user.metadata.uid)
     throw new BelayError('NotFound', 'the MongoDBUser no longer exists');
   const { finalizers, deletionTimestamp, resourceVersion } = latest.metadata;
-  if (finalizers.includes(USER_FINALIZER)) return;
+  const { [LEFT_ANNOTATION]: left, ...annotations } = latest.metadata.annotations;
+  if (finalizers.includes(USER_FINALIZER) && left === undefined) return;
   if (deletionTimestamp !== null) throw new BelayError('NotFound', 'the MongoDBUser is being deleted');
-  const change = { finalizers: [...finalizers, USER_FINALIZER] };
+  const change = { finalizers: [...new Set([...finalizers, USER_FINALIZER])], annotations };
   const held = await work.store.update(keyOf(user), change, resourceVersion);
   if (held !== null) work.informer.upsert(held);
 }

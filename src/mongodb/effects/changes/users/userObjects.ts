@@ -4,6 +4,7 @@
  */
 
 import { createHmac } from 'node:crypto';
+import { belay } from '../../../../base/commandLine.ts';
 import { pointOf } from '../../../../base/oplogPosition.ts';
 import { definedFields } from '../../../../base/records.ts';
 import type { Revocable } from '../../../../base/revocations.ts';
@@ -21,7 +22,7 @@ import type { Desired, State } from '../../../plan/core/types.ts';
 import { cloneRestoreName } from '../../../plan/protection/restore/source.ts';
 import { userConnectionString } from '../../core/connection.ts';
 import { newPassword } from '../../core/credentials.ts';
-import { FINGERPRINT_KEY, namedSecret, namedSecretPrefix } from '../../core/names.ts';
+import { FINGERPRINT_KEY, LEFT_ANNOTATION, namedSecret, namedSecretPrefix } from '../../core/names.ts';
 import { byAge, type Named, ObjectIndex, pathOf } from '../../core/objectIndex.ts';
 import { databaseKeyOf } from '../../protection/backup/catalog/objects.ts';
 import { withLockOut } from './lockedOut.ts';
@@ -120,6 +121,15 @@ export class UserIndex extends ObjectIndex<'MongoDBUser'> {
   lockOutOf(user: User): string | undefined {
     const credential = lockOutCredential(databaseKeyOf(user), user.spec);
     return this.#informer.get(revocationKey(credential))?.spec.lockedOut;
+  }
+
+  /** The user belongs to a deleted database with the name of `cluster`, and `cluster` has not got that database's data. */
+  isLeftBehind(cluster: StoredObject, user: User, recovered?: DataSource): boolean {
+    if (!(LEFT_ANNOTATION in user.metadata.annotations)) return false;
+    const source = recovered ?? this.#dataSourceOf(cluster);
+    const namespace = source?.namespace ?? cluster.metadata.namespace;
+    const backup = source && this.#informer.get({ kind: 'Backup', namespace, name: source.backup });
+    return !backup || pathOf(databaseKeyOf(backup)) !== pathOf(cluster.metadata);
   }
 
   /** Whether `cluster` is a clone or has `recovered` its data, and its source had a MongoDBUser for the same database user. */
@@ -290,14 +300,17 @@ export class UserSecrets {
     return owner?.reveal() === user.metadata.uid ? this.ownedRows(user, name) : [];
   }
 
-  /** The rows to delete with the user: its connection string secret, but never a supplied password. */
+  /** The rows to delete with the user. */
   async ownedRows(user: User, name = connectionSecretName(user)): Promise<readonly string[]> {
-    const prefix = namedSecretPrefix(user.metadata.namespace, name);
-    if (!(await this.ownsConnectionSecret(user, name))) return [];
-    const given = user.spec.passwordSecretKeyRef;
-    if (given === undefined || given.name !== name) return [prefix];
-    return [OWNER_KEY, 'username', 'connectionString.standard'].map((key) => `${prefix}${key}`);
+    return (await this.ownsConnectionSecret(user, name)) ? connectionRows(user, name) : [];
   }
+}
+
+/** The rows of a user's connection string secret, without a supplied password. */
+export function connectionRows(user: User, name = connectionSecretName(user)): readonly string[] {
+  const prefix = namedSecretPrefix(user.metadata.namespace, name);
+  if (user.spec.passwordSecretKeyRef?.name !== name) return [prefix];
+  return [OWNER_KEY, 'username', 'connectionString.standard'].map((key) => `${prefix}${key}`);
 }
 
 /**
@@ -318,11 +331,13 @@ export async function userObjects(
     const { spec } = object;
     const name = qualifiedName(spec);
     const other = seen.get(name);
+    const isLeft = index.isLeftBehind(cluster, object, state.restore?.dataSource);
     const refused =
+      (isLeft ? leftBehind(object) : null) ??
       refusal(spec, other, state) ??
       notDropped(object, objects, state) ??
       (await foreignSecret(secrets, object));
-    if (other === undefined) seen.set(name, object);
+    if (other === undefined && !isLeft) seen.set(name, object);
     const takesOver =
       (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) !== undefined ||
       index.inherits(cluster, object, state.restore?.dataSource);
@@ -335,6 +350,15 @@ export async function userObjects(
   }
   return users;
 }
+
+/** Explains why a user of a deleted database is not applied. */
+export const leftBehind = ({
+  metadata: { namespace, name },
+  spec,
+}: User): NonNullable<UserObject['refused']> => ({
+  reason: 'DatabaseDeleted',
+  message: `it belongs to the deleted MongoDB ${spec.mongodbResourceRef.name}, and returns only with that database's data; to use it in a new database, apply it again, and otherwise run: ${belay(namespace, 'delete', 'mongodbuser', name)}`,
+});
 
 function refusal(
   spec: UserSpec,

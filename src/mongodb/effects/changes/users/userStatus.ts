@@ -1,11 +1,12 @@
 /** The status of a MongoDBUser, computed in its cluster's reconcile. Every wait has a reason. */
 
+import { belay } from '../../../../base/commandLine.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
 import type { Loose } from '../../../../model/schema/paths.ts';
 import { unprovenOf } from '../../../plan/changes/users/steps.ts';
 import type { AppliedUser } from '../../../plan/changes/users/types.ts';
-import { enablesMechanism, userHash } from '../../../plan/changes/users/users.ts';
+import { enablesMechanism, hasRevokedPassword, userHash } from '../../../plan/changes/users/users.ts';
 import { migrationWithholds } from '../../../plan/core/activity/migration.ts';
 import type { Configured } from '../../../plan/core/cluster.ts';
 import type { Plan } from '../../../plan/core/decisions.ts';
@@ -100,6 +101,11 @@ function problemOf(user: UserObject, state: State): UserPhase | null {
   if (desired.passwordRef !== null && desired.passwordFingerprint === null) {
     const message = `password secret ${desired.passwordRef} does not exist`;
     return { phase: 'Pending', reason: 'UserPasswordMissing', message };
+  }
+  if (hasRevokedPassword(state, desired)) {
+    const reset = belay(user.object.metadata.namespace, 'reset-password', desired.name);
+    const message = `the restored state has a password that was replaced since, so Belay leaves the user as it is; apply its current Secret, or run: ${reset}`;
+    return { phase: 'Pending', reason: 'PasswordRevoked', message };
   }
   const retry = state.retries.find((r) => r.action === 'applyUser' && r.member === desired.uid);
   if (retry === undefined) return null;

@@ -12,7 +12,9 @@ import {
   clusterSecrets,
   databaseCaSecrets,
   KEPT_ANNOTATION,
+  LEFT_ANNOTATION,
   memberSecrets,
+  USER_FINALIZER,
 } from '../../core/names.ts';
 import { isAbout } from '../../core/operationObjects.ts';
 import { done, type EffectTable, member, type Work } from '../../core/work.ts';
@@ -63,6 +65,7 @@ async function setSuspend({ store, informer, object }: Work, suspend: boolean): 
 async function forget(work: Work): Promise<Effect> {
   const { object } = work;
   await forgetOperations(work);
+  await leaveUsers(work);
   await recordSource(work);
   await recordDeletion(work);
   const release = { key: keyOf(object), uid: object.metadata.uid, finalizer: CLUSTER_FINALIZER };
@@ -75,6 +78,19 @@ async function forgetOperations({ informer, store, object }: Work): Promise<void
   for (const operation of informer.all('Operation')) {
     if (!isAbout(operation, object)) continue;
     await store.update(keyOf(operation), { finalizers: [], delete: true }).catch(ignoring('NotFound'));
+  }
+}
+
+/** A later database with the same name must not inherit these users. In pods, Kubernetes resources decide who its users are. */
+async function leaveUsers({ store, informer, object, reading }: Work): Promise<void> {
+  if (object.spec.kubernetes !== undefined) return;
+  for (const key of reading.userObjects.map((user) => keyOf(user.object))) {
+    const { metadata } = (await store.get(key)) ?? {};
+    // A user that was never applied has no finalizer, and is meant for the next database.
+    if (!metadata?.finalizers.includes(USER_FINALIZER) || LEFT_ANNOTATION in metadata.annotations) continue;
+    const annotations = { ...metadata.annotations, [LEFT_ANNOTATION]: object.metadata.uid };
+    const left = await store.update(key, { annotations }, metadata.resourceVersion);
+    if (left !== null) informer.upsert(left);
   }
 }
 

@@ -15,7 +15,7 @@ import { MANAGER_ANNOTATION } from '../../core/names.ts';
 import { done, type EffectTable, member, type Work } from '../../core/work.ts';
 import { clearMethodSettings } from '../methods.ts';
 import { PREPARATION_EFFECTS } from './snapshots/preparationEffects.ts';
-import { reopen, resetSystemUsers } from './stage.ts';
+import { reopen, resetUsers } from './stage.ts';
 
 export const DATA_EFFECTS: EffectTable<DataStep> = {
   ...PREPARATION_EFFECTS,
@@ -37,7 +37,7 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
     const steps = [
       () => reopen(work, via),
       () => clearMethodSettings(work, via),
-      () => resetSystemUsers(work, via),
+      () => resetUsers(work, via),
       ...(isBlocked ? [unblock] : []),
     ];
     for (const step of primary ? steps : steps.slice(0, 1)) {

@@ -31,6 +31,7 @@ import {
 } from '../backup/catalog/objects.ts';
 import { nextBase } from '../backup/catalog/restoreMarks.ts';
 import type { BackupDeps } from '../backup/observe.ts';
+import { knownAccess } from './knownAccess.ts';
 
 type Spec = Restore['spec'];
 
@@ -92,6 +93,7 @@ export function restoreRequest(
     namespaces: spec.namespaces,
     ...(spec.undo === undefined ? {} : { undo: spec.undo }),
     ...definedFields({ pauseExpiry: spec.pauseExpiry }),
+    ...(spec.users === 'Include' && spec.namespaces.length === 0 && { allUsers: true }),
     ...(spec.skipChecks && { skipChecks: true }),
     ...(spec.previousData && { previousData: spec.previousData }),
     ...(storage && {
@@ -172,7 +174,8 @@ export function observeRestores(
       others,
     );
     const choices = backup && spec.fallback !== false ? choicesOf(informer, object, backup, others) : [];
-    const request = { ...named, ...(choices.length > 1 && { choices }) };
+    const access = knownAccess(informer, cluster.metadata, backup);
+    const request = { ...named, access, ...(choices.length > 1 && { choices }) };
     const next = backup && nextBase(others, backup, request.time ?? undefined);
     const collections = collectionRequest(state, request, spec);
     if (collections === null) restores.push({ ...request, ...(next && { nextBase: next }) });

@@ -1,9 +1,11 @@
 /** What the effects of a restore's stages share, such as giving Belay and the applications access to restored data. */
+
 import { asBelayError, check } from '../../../../base/error.ts';
 import type { MemberCommand } from '../../../../protocol/goalConfig.ts';
 import type { StorageTarget } from '../../../../protocol/storage.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import { type PlannerInput, withViews } from '../../../plan/core/planner.ts';
+import { loadingUsers, returningUsersOf } from '../../../plan/protection/restore/returningUsers.ts';
 import type { ActiveRestore, RestoreSource, StageStep } from '../../../plan/protection/restore/types.ts';
 import { invalidateRouterCaches, systemUsers } from '../../changes/users/systemUsers.ts';
 import { command, commandAs } from '../../core/commands.ts';
@@ -57,20 +59,39 @@ export function reopen(work: Work, via: string): Promise<Effect> {
   return command(work, via, { kind: 'reopenReplicaSet', remove, epoch });
 }
 
-export const setUsers = (
-  work: Work,
-  via: string,
-  change: Partial<Extract<MemberCommand, { kind: 'resetUsers' }>>,
-): Promise<Effect> => command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
+type UserChange = Partial<Extract<MemberCommand, { kind: 'resetUsers' }>>;
+
+export const setUsers = (work: Work, via: string, change: UserChange): Promise<Effect> =>
+  command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
 
 export async function resetSystemUsers(
   work: Work,
   via: string,
-  isWanted: (user: string) => boolean = () => true,
+  isWanted: (user: string) => boolean,
+  change: UserChange = {},
 ): Promise<Effect> {
   const { state, desired } = work;
   const users = (await systemUsers(work)).filter(({ user }) => isWanted(user));
-  const effect = await setUsers(work, via, { roles: managedRoles(desired, systemPrefix(state)), users });
+  const effect = await setUsers(work, via, {
+    roles: managedRoles(desired, systemPrefix(state)),
+    users,
+    ...change,
+  });
   // The users are set even if a declared role is invalid, which the user planner reports.
   return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done() : effect;
+}
+
+/** Gives Belay access to restored data, and drops the users that must not return with it. */
+export function resetUsers(work: Work, via: string): Promise<Effect> {
+  const { state } = work;
+  const restore = state.restore?.active;
+  // After a failure, the members may still have the present data.
+  if (restore === undefined || restore.outcome !== undefined) return resetSystemUsers(work, via, () => true);
+  const { isForeign, dropped } = returningUsersOf(inputOf(work), restore);
+  const drop = dropped.map((name) => {
+    const dot = name.indexOf('.');
+    return { db: name.slice(0, dot), user: name.slice(dot + 1) };
+  });
+  const own = [...loadingUsers(state, restore), `${systemPrefix(state)}databaseAdmin`];
+  return resetSystemUsers(work, via, () => true, { drop, ...(isForeign && { dropAllBut: own }) });
 }

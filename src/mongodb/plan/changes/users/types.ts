@@ -63,8 +63,15 @@ export interface AppliedUser {
    * `other`: the user was found with another password.
    */
   readonly unproven?: { readonly passwordRef: string | null; readonly other?: true };
-  /** Data from before `since` may have another password. Absent if a release before 0.4.0 last applied the user. */
-  readonly password?: { readonly fingerprint: string | null; readonly since: Millis };
+  /**
+   * Data from before `since` may have another password. Absent if a release before 0.4.0 last applied the user.
+   * `revoked`: this state was restored, and the password was replaced after the state's backup.
+   */
+  readonly password?: {
+    readonly fingerprint: string | null;
+    readonly since: Millis;
+    readonly revoked?: true;
+  };
   /** Fingerprint of the applied user; `UNCONFIRMED` until a reply confirms it. */
   readonly hash: string;
 }

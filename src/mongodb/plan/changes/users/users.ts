@@ -184,9 +184,17 @@ const noEndpoint = (input: PlannerInput): Decision =>
     ? noPrimary(input.state.replicaSets[0]!, input.all)
     : wait('WaitingForRouter', 'users will be updated when a router reaches the config servers');
 
+/** The user's Secret has a password that was replaced in MongoDB, and is not set again. */
+export const hasRevokedPassword = (state: State, user: DesiredUser): boolean =>
+  state.users.some(
+    ({ uid, password }) =>
+      uid === user.uid && password?.revoked && password.fingerprint === user.passwordFingerprint,
+  );
+
 function needsApply(input: PlannerInput, user: DesiredUser): boolean {
   if (user.deleting || user.skipped === true || migrationWithholds(input, user)) return false;
   if (user.passwordFingerprint === null && user.db !== '$external') return false;
+  if (hasRevokedPassword(input.state, user)) return false;
   // A failed attempt may have changed the user, even if the document has been reverted since.
   if (retryOf(input.state, 'applyUser', user.uid) !== null) return true;
   const applied = input.state.users.find(

@@ -32,7 +32,8 @@ export function userRulesOf(
 ): UserRules {
   const { state, desired, observed } = input;
   const current = [...state.users, ...observed.users].map(({ db, username }) => `${db}.${username}`);
-  const earlier = [...(state.droppedUsers ?? []), ...managedInBackup];
+  const revoked = request.access?.revocations.map(({ name }) => name) ?? [];
+  const earlier = [...(state.droppedUsers ?? []), ...managedInBackup, ...revoked];
   return {
     action: request.users === undefined ? 'name' : ACTIONS[request.users],
     managedUsers: [...new Set([...current, ...earlier, `admin.${MCP_READER}`, `admin.${MCP_WRITER}`])],

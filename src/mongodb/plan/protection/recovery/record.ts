@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { attempt } from '../../../../base/attempt.ts';
+import { revocationSchema } from '../../../../model/kinds/revocation.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { DeepReadonly } from '../../../../model/schema/fields.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
@@ -20,6 +21,8 @@ const recordSchema = z.object({
   users: z.array(document),
   /** The MongoDBUsers of other namespaces, as `namespace/name`. Their Secrets are not the storage's to keep. */
   otherUsers: z.array(z.string()),
+  /** The revocations of its users and their passwords. Absent if there are none. */
+  revocations: z.array(revocationSchema).optional(),
   /** The users' passwords and the supplied certificates, by `name/key`. */
   secrets: z.record(secretKey, z.string()),
   /** The key and certificate of the database's own CA. */

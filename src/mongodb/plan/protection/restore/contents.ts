@@ -1,6 +1,5 @@
-/** What can surprise after a restore: documents that expire at once, deleted users that return, and unprotected writes. */
-import { SYSTEM_USERNAMES } from '../../../../model/kinds/user.ts';
-import { systemPrefix } from '../../core/activity/adoption.ts';
+/** What can surprise after a restore: documents that expire at once, users that return or stay out, and unprotected writes. */
+
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
@@ -11,13 +10,11 @@ import { snapshotWait, stallAdvice } from '../backup/snapshots/snapshots.ts';
 import { isContinuous } from '../backup/state.ts';
 import { awaitsResume, isUnreachable } from './members.ts';
 import { continuationObstacle } from './origin.ts';
+import { type Returning, returningUsers, systemUserNames, userName } from './returningUsers.ts';
 import { formatTime, selects } from './source.ts';
 import type { AcceptedRestore, ActiveRestore } from './types.ts';
 
-type Request = Pick<
-  ActiveRestore,
-  'source' | 'time' | 'namespaces' | 'pauseExpiry' | 'pausesByDefault' | 'hasTtls' | 'undo'
->;
+type Request = Returning & Pick<ActiveRestore, 'pauseExpiry' | 'pausesByDefault' | 'hasTtls'>;
 
 const SHOWN = 10;
 
@@ -48,23 +45,44 @@ function ttlNotes(
   ];
 }
 
-/** A MongoDBUser sets its user's current password and roles again. A clone is meant to get its source's users. */
-function userNotes(state: State, { source, time, namespaces, undo }: Request): readonly string[] {
-  if (namespaces.length > 0 || undo !== undefined || awaitsClone(state)) return [];
+const KEEP_ALL = 'to keep them, set users to Include (--users)';
+
+/** A MongoDBUser sets its user's current password and roles again, so only the other users are named. */
+function userNotes(state: State, request: Request, planned: boolean): readonly string[] {
+  const { source, time, namespaces, access, allUsers } = request;
+  if (namespaces.length > 0) return [];
+  const { isForeign, dropped, disabled } = returningUsers(state, request);
   const { users = [], userCount = 0 } = source?.settings ?? {};
-  const managed = new Set([
-    ...state.users.map(({ db, username }) => `${db}.${username}`),
-    ...SYSTEM_USERNAMES.map((user) => `admin.${systemPrefix(state)}${user}`),
-  ]);
-  const names = users.filter((user) => !managed.has(user));
-  if (names.length === 0) return [];
-  const list = listed(names, userCount > users.length);
-  // The record is that of the backup, and the oplog may create or drop users before the target time.
+  const isPartial = userCount > users.length;
+  const own = [...state.users.map(userName), ...systemUserNames(state)];
+  if (isForeign) {
+    const others = dropped.filter((name) => !own.includes(name));
+    const names = others.length === 0 ? '' : `: ${listed(others, isPartial || time !== null)}`;
+    return [
+      `only the MongoDBUsers of this database get access, and the users of ${source?.database} are removed${names}${planned ? `; ${KEEP_ALL}` : ''}`,
+    ];
+  }
+  // The backup lists its own users, and the oplog may create others before the target time.
+  const mayHave = (name: string): boolean =>
+    source?.settings === undefined || time !== null || isPartial || users.includes(name);
+  const [removed, locked] = [dropped.filter(mayHave), disabled.filter(mayHave)];
+  // A clone is meant to get the declared users of its source.
+  const expected = awaitsClone(state)
+    ? [...(access?.managed ?? []), ...(access?.declaredBySource ?? [])]
+    : [];
+  const accounted = new Set([...own, ...dropped, ...disabled, ...expected]);
+  const undeclared = users.filter((user) => !accounted.has(user));
+  const list = listed(undeclared, isPartial);
   return [
-    time === null
-      ? `users without a MongoDBUser return with the backup's passwords and roles, even if they were deleted since: ${list}`
-      : `users without a MongoDBUser return as they were at that time, even if they were deleted since; when the backup was taken, they were ${list}`,
-  ];
+    removed.length > 0 &&
+      `deleted users stay deleted: ${listed(removed, false)}; to bring one back, apply its MongoDBUser`,
+    locked.length > 0 &&
+      `passwords that were replaced since do not work: ${listed(locked, false)}; to set one, apply a MongoDBUser`,
+    undeclared.length > 0 &&
+      (time === null
+        ? `users without a MongoDBUser return with the backup's passwords and roles, even if they were deleted since${allUsers ? '' : ' outside Belay'}: ${list}`
+        : `users without a MongoDBUser return as they were at that time, even if they were deleted since${allUsers ? '' : ' outside Belay'}; when the backup was taken, they were ${list}`),
+  ].filter((note) => note !== false);
 }
 
 function laterTimeNotes(state: State, { source, time }: Request): readonly string[] {
@@ -80,7 +98,7 @@ function laterTimeNotes(state: State, { source, time }: Request): readonly strin
 /** `planned`: for the plan, and not for the result. */
 export const contentNotes = (state: State, request: Request, planned = false): readonly string[] => [
   ...ttlNotes(state, request, planned),
-  ...userNotes(state, request),
+  ...userNotes(state, request, planned),
   ...laterTimeNotes(state, request),
 ];
 

@@ -25,7 +25,7 @@ import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberDat
 import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { withOrigin } from './origin.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
-import { replacedPasswords } from './replacedPasswords.ts';
+import { disabledUsers } from './returningUsers.ts';
 import { beginStops } from './separation.ts';
 import { keptSettings } from './settings.ts';
 import { configsOf, endPreparation, preparedDirectory, preparedMembers } from './snapshots/preparation.ts';
@@ -77,7 +77,7 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
     return {
       ...emptyDirectory(state, member, epoch),
       discard,
-      ...replacedPasswords(input, restore, member.role === 'shardServer'),
+      ...disabledUsers(input, restore, member.role === 'shardServer'),
       ...(known && { directory: known.directory, existing: known.hasData }),
       ...(source && !source.snapshot && /^\d+\.\d+$/.test(source.fcv) && { fcv: source.fcv }),
     };

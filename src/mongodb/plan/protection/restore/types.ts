@@ -1,6 +1,7 @@
 /** What the planner observes and persists about restores. */
 
 import type { RestorePoint } from '../../../../base/oplogPosition.ts';
+import type { Revocation } from '../../../../base/revocations.ts';
 import type { Period } from '../../../../base/uncertainTimes.ts';
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { DataSource } from '../../../../model/index.ts';
@@ -74,6 +75,16 @@ export interface SourceChoice {
 
 export type SkippedSource = NonNullable<NonNullable<Restore['status']>['skipped']>[number];
 
+/** What the present knows about the users in a restore's data. Their names are like `db.name`. */
+export interface KnownAccess {
+  /** Those of the database that the data comes from. */
+  readonly revocations: readonly Revocation[];
+  /** The users that had a MongoDBUser when the backup was taken. */
+  readonly managed: readonly string[];
+  /** The source's current MongoDBUsers. Absent if the source no longer exists. */
+  readonly declaredBySource?: readonly string[];
+}
+
 /** A Restore object that has not ended. */
 export interface RestoreRequest {
   /** The backup to suggest if this one's contents make the restore fail. */
@@ -97,6 +108,9 @@ export interface RestoreRequest {
   readonly keepForMillis?: Millis;
   /** `encrypted`: it has a password, which applies only to snapshots. */
   readonly sourceStorage?: { readonly readOnly: boolean; readonly encrypted: boolean };
+  readonly access?: KnownAccess;
+  /** The user has asked for every user of the backup, also for the revoked ones. */
+  readonly allUsers?: true;
   readonly skipChecks?: boolean;
   readonly pauseExpiry?: boolean;
   /** `pauseExpiry` is the default of a clone, so the pause ends by itself if the restored data has no TTL. */

@@ -11,7 +11,7 @@ import { isInKeyFile } from '../../../../plan/protection/backup/pbm/keys.ts';
 import { isFullLogical } from '../../../../plan/protection/restore/method.ts';
 import { foundingConfig } from '../../../../plan/protection/restore/pbm/stages.ts';
 import type { PbmStage } from '../../../../plan/protection/restore/pbm/types.ts';
-import { replacedPasswords } from '../../../../plan/protection/restore/replacedPasswords.ts';
+import { disabledUsers, loadingUsers } from '../../../../plan/protection/restore/returningUsers.ts';
 import { filesNameOf, replicaSetMapping } from '../../../../plan/protection/restore/source.ts';
 import { jobId } from '../../../../plan/protection/restore/stages.ts';
 import { recoveryUserOf } from '../../../../plan/protection/restore/state.ts';
@@ -21,7 +21,7 @@ import { command, commandAs } from '../../../core/commands.ts';
 import { systemUser } from '../../../core/systemUsers.ts';
 import { type EffectTable, member, type StepEffect, type Work } from '../../../core/work.ts';
 import { restoreConfig } from '../settingsEffects.ts';
-import { inputOf, reopen, resetSystemUsers, setUsers, sourceStorageOf, stage } from '../stage.ts';
+import { inputOf, reopen, resetSystemUsers, resetUsers, setUsers, sourceStorageOf, stage } from '../stage.ts';
 import { backupOf, reportDamage, verifyBackup } from './verify.ts';
 
 const job = (
@@ -47,10 +47,6 @@ const ownUsers = ({ state }: Work, restore: ActiveRestore): readonly string[] =>
 /** Applications log in as this system user too, and Belay does not need it during a restore. */
 const isDatabaseAdmin = ({ state }: Work, user: string): boolean =>
   user === `${systemPrefix(state)}databaseAdmin`;
-
-/** The users that have access while a full restore loads the data. */
-const loadingUsers = (work: Work, restore: ActiveRestore): readonly string[] =>
-  ownUsers(work, restore).filter((user) => !isDatabaseAdmin(work, user));
 
 /** Blocks writes for a restore. A restore of collections also blocks the reads of their databases. */
 const blockWrites = stage(async (work, via, restore) => {
@@ -103,7 +99,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
     resync: true,
     only: { backup: filesNameOf(backupOf(restore)), ...(restore.time !== null && { time: restore.time }) },
   })),
-  suspendUsers: suspendUsers(loadingUsers),
+  suspendUsers: suspendUsers(({ state }, restore) => loadingUsers(state, restore)),
   blockWrites,
   dropData,
   dropShardData: dropData,
@@ -124,13 +120,13 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
       ...(namespaces.length === 0 ? {} : { namespaces }),
       ...(Object.keys(remap).length === 0 ? {} : { remap }),
       ...(restore.skipChecks && restore.failure === undefined && { skipChecks: true }),
-      ...(withholdsLogins && { admittedUsers: loadingUsers(work, restore) }),
+      ...(withholdsLogins && { admittedUsers: loadingUsers(work.state, restore) }),
       ...(source.physical
         ? { physical: await sourceStorageOf(work, source) }
-        : replacedPasswords(inputOf(work), restore)),
+        : disabledUsers(inputOf(work), restore)),
     };
   }),
-  resetUsers: stage((work, via) => resetSystemUsers(work, via)),
+  resetUsers: stage((work, via) => resetUsers(work, via)),
   announcePrimary: stage(async (work, via, restore) => {
     if (restore.source?.physical) {
       const configured = await restoreConfig(work, via, restore);

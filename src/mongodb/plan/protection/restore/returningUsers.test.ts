@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import type { AppliedUser, DesiredUser } from '../../changes/users/types.ts';
-import { replacedPasswords } from './replacedPasswords.ts';
+import { disabledUsers } from './returningUsers.ts';
 import type { ActiveRestore } from './types.ts';
 
 const [START, END] = [10_000, 20_000];
@@ -10,6 +10,7 @@ const APP = { uid: 'u', username: 'app', db: 'admin' };
 const LOGICAL = {
   database: scene.desired.name,
   namespace: scene.desired.namespace,
+  prefix: scene.state.backupPrefix,
   pbmName: new Date(START).toISOString(),
   restoreTo: END,
 };
@@ -36,7 +37,7 @@ function disabled(
   const state = { ...scene.state, passwordsRotatedAt, users: [{ ...APP, hash: '', ...applied }] };
   const input = { ...scene, all: [], state, observed: { ...scene.observed, users } };
   const active = { source: LOGICAL, time: null, namespaces: [], ...restore } as unknown as ActiveRestore;
-  return replacedPasswords(input, active).replacedPasswords;
+  return disabledUsers(input, active).replacedPasswords;
 }
 
 test.each([
