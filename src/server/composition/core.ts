@@ -11,6 +11,7 @@ import { Releases } from '../core/releases.ts';
 import { DESTINATION_KIND } from '../features/notifications/destinations.ts';
 import { SILENCE_KIND } from '../features/notifications/silences.ts';
 import { PROJECT_KIND } from '../features/projects/projects.ts';
+import { applyLocalCopy } from '../features/revocations/localCopy.ts';
 import { RollbackGuard } from '../features/rollback/guard.ts';
 import { openMarks } from '../features/rollback/marks.ts';
 import { SCHEDULE_KIND } from '../features/state/schedule.ts';
@@ -65,6 +66,7 @@ export async function openCore(
     leases,
     marks: await openMarks(store),
     maintenance,
+    revokeAgain: () => applyLocalCopy(state, options.dataDir),
   });
   resources.defer(() => rollbacks.close());
   const wake = (uid: string): void => engine.wake('MongoDB', uid);

@@ -16,8 +16,7 @@ import { systemClock } from '../core/clock.ts';
 import { claimFolder, refuseIfInUse } from '../core/instance.ts';
 import { steadyClock } from '../core/steadyClock.ts';
 import { markStoragesForReview } from '../features/recovery/approvals.ts';
-import { readLocalCopy } from '../features/revocations/localCopy.ts';
-import { applyRevocations } from '../features/revocations/olderState.ts';
+import { applyLocalCopy } from '../features/revocations/localCopy.ts';
 import { checkAgents } from '../features/upgrade/gate.ts';
 import type { ControlPlaneOptions, Shutdown } from './options.ts';
 
@@ -50,8 +49,7 @@ export async function openState(options: ControlPlaneOptions, { resources }: Shu
   const folder = await claimFolder(options.dataDir, store, log);
   resources.defer(() => folder.release());
   // The store may have gone back in time, which is detected only when the agents connect.
-  const revoked = await applyRevocations(store, await readLocalCopy(options.dataDir, installation));
-  for (const { kind, name } of revoked) log.warn('the store had lost a revocation', { kind, name });
+  await applyLocalCopy({ store, log, installation }, options.dataDir);
   await markStoragesForReview({ store, secrets });
   const audit = openAuditLog({ store, clock, log });
   return { store, secrets, ca, tokens, audit, installation, holder: folder.holder, clock, log };

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Database } from '../../support/database.ts';
@@ -36,7 +37,9 @@ test.skipIf(postgresMissing() !== undefined)(
       maintenance: { interruption: 'Allowed' },
       ...slowOps(101),
     });
+    const stolen = JSON.parse(await stack.run('token', 'create', 'laptop', '-o', 'json'));
     tool('pg_dump', '-Fc', '-f', dump);
+    await stack.run('token', 'revoke', stolen.id);
     expect((await stack.belay(adopt)).err).toContain('no rollback');
     await new Promise((resolve) => setTimeout(resolve, 3_000));
     await db.change(slowOps(102));
@@ -47,7 +50,11 @@ test.skipIf(postgresMissing() !== undefined)(
     await db.blocked('StoreRolledBack');
     expect((await db.status()).remedies?.[0]?.description).toContain('belay state adopt');
     expect(await readyz()).toMatchObject({ status: 'ok', rolledBack: true, leases: 0 });
+    expect((await stack.belay(['get', 'hosts', '--token', stolen.token])).err).toContain('unknown token');
     expect(await stack.run(...adopt)).toContain('paused mongodb default/orders');
+    expect((await stack.belay(['get', 'hosts'])).err).toContain('disabled');
+    const admin = readFileSync(join(stack.dir, 'server', 'admin.token'), 'utf8').trim();
+    await stack.run('token', 'confirm', '--all', '--token', admin);
     await db.blocked('Paused');
     await db.change({});
     expect(stack.mongods()).toEqual(pids);
@@ -58,6 +65,7 @@ test.skipIf(postgresMissing() !== undefined)(
     await db.blocked('StoreRolledBack');
     expect((await db.status()).remedies?.[0]?.description).toContain('restart');
     expect(await readyz()).toMatchObject({ status: 'not ready', store: 'StoreRolledBack' });
+    expect((await stack.belay(['get', 'hosts', '--token', stolen.token])).err).toContain('unknown token');
     await stack.run(...adopt);
     await restart();
     await db.blocked('Paused');

@@ -73,7 +73,7 @@ test.each(['logical', 'snapshot'])(
   async (type) => {
     const { out, err } = await stack.belay(['restore', 'create', 'orders', '--backup', type, '--plan']);
     expect(out + err).toMatch(/shop\.sessions.*--pause-expiry/);
-    expect(out + err).toMatch(/deleted since: \w+\.former$/m);
+    expect(out + err).toMatch(/stay deleted: \w+\.former;/);
   },
 );
 

@@ -2,6 +2,7 @@
 
 import type { FastifyInstance } from 'fastify';
 import type { Log } from '../../../src/base/log.ts';
+import { REVOCATION_KIND } from '../../../src/base/revocations.ts';
 import { HOUR } from '../../../src/base/units.ts';
 import { Informer } from '../../../src/engine/informer.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../../../src/maintenance/service/index.ts';
@@ -69,7 +70,7 @@ export async function makeApi(
     store: rig.store,
     clock: rig.clock,
     log,
-    kinds: [...FLEET_KINDS, 'BackupStorage', 'MongoDBUser'],
+    kinds: [...FLEET_KINDS, 'BackupStorage', 'MongoDBUser', REVOCATION_KIND],
   });
   await objects.open();
   const fleet = new InformerFleet(objects, rig.fleet);

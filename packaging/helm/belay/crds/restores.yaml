@@ -58,7 +58,7 @@ spec:
                   items: {type: string, minLength: 1}
                 restoreAs: {description: 'A new "db.collection" for the one collection in namespaces. For several or a database, * stands for the old name, as in "shop_before.*". The database stays online, and no data is replaced. Snapshots only.', type: string, minLength: 1}
                 replace: {description: "Put the collections in namespaces in the place of the current ones, which are kept for an undo. The database stays online. Snapshots only.", type: boolean}
-                users: {description: 'Bring back the missing users and roles of each "db.*" in namespaces, with their old passwords. Include needs replace or restoreAs. Only restores no collections. Snapshots only.', type: string, enum: [Include, Only]}
+                users: {description: 'Without namespaces, Include keeps all users of the backup with their old passwords, also deleted ones and those of another database. With namespaces, it brings back the missing users and roles of each "db.*" from a snapshot, and needs replace or restoreAs. Only does that, and restores no collections.', type: string, enum: [Include, Only]}
             status:
               description: The state that the operator last observed.
               type: object

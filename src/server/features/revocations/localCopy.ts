@@ -7,6 +7,7 @@ import { REVOCATION_KIND, type Revocation, revokedSince } from '../../../base/re
 import { parseRevocations } from '../../../model/kinds/revocation.ts';
 import { atomicWriteFile } from '../../../security/files.ts';
 import type { ApiDeps } from '../../deps.ts';
+import { applyRevocations } from './olderState.ts';
 
 const fileOf = (dataDir: string, installation: string): string =>
   join(dataDir, `revocations-${installation}.json`);
@@ -14,6 +15,15 @@ const fileOf = (dataDir: string, installation: string): string =>
 /** Empty if the file is missing or damaged. */
 export const readLocalCopy = (dataDir: string, installation: string): Promise<readonly Revocation[]> =>
   readFile(fileOf(dataDir, installation), 'utf8').then(parseRevocations, () => []);
+
+/** Revokes again whatever the store has lost. It changes nothing in a store that has not gone back in time. */
+export async function applyLocalCopy(
+  { store, log, installation }: Pick<ApiDeps, 'store' | 'log'> & { readonly installation: string },
+  dataDir: string,
+): Promise<void> {
+  for (const { kind, name } of await applyRevocations(store, await readLocalCopy(dataDir, installation)))
+    log.warn('the store had lost a revocation', { kind, name });
+}
 
 /** Adds each revocation to the file, also those of other control planes. The result waits for the last write. */
 export function keepLocalCopy(

@@ -34,6 +34,12 @@ export const enabledCredentials = async (store: Store): Promise<readonly Revocab
   ...(await listKeys(store)).filter(({ disabled }) => !disabled).map(asKey),
 ];
 
+/** These have no records. A session may have been signed out since, and the others used. */
+async function deleteShortLivedTokens(store: Store): Promise<void> {
+  for (const kind of ['session', 'link', 'join'] as const)
+    for (const { id } of await store.listTokens(kind)) await store.deleteToken(id);
+}
+
 /** Removes the access that was revoked after the store's own time. The records are added last, so it can be repeated. */
 export async function applyRevocations(
   store: Store,
@@ -41,6 +47,7 @@ export async function applyRevocations(
 ): Promise<readonly Affected[]> {
   const revoked = revokedSince(known, await listRevocations(store));
   if (revoked.length === 0) return [];
+  await deleteShortLivedTokens(store);
   const verdictOn = judgeAccess({ current: [], revoked });
   const isRevoked = (credential: Revocable): boolean => verdictOn(credential) === 'revoked';
   const affected: Affected[] = [];
@@ -109,9 +116,7 @@ export async function disableUnconfirmed(
   current: readonly Revocable[],
   now: Millis,
 ): Promise<readonly Affected[]> {
-  // A session may have been signed out, and the others used.
-  for (const kind of ['session', 'link', 'join'] as const)
-    for (const { id } of await store.listTokens(kind)) await store.deleteToken(id);
+  await deleteShortLivedTokens(store);
   const verdictOn = judgeAccess({ current, revoked: [] });
   const affected: Affected[] = [];
   for (const row of await store.listTokens('api')) {

@@ -16,6 +16,8 @@ interface Deps extends Pick<ApiDeps, 'store' | 'clock' | 'log'> {
   readonly leases: LeaseKeeper;
   readonly holder: string;
   readonly maintenance: () => Pick<MaintenanceService, 'setDisabled' | 'switchState'>;
+  /** Applies the revocations that the store has lost. */
+  readonly revokeAgain: () => Promise<void>;
 }
 
 export class RollbackGuard {
@@ -106,6 +108,7 @@ export class RollbackGuard {
         fix,
       });
     await store.releaseLeases(holder);
+    await this.#deps.revokeAgain();
     // Locks that were granted after the copy was made may still be in use.
     await maintenance().setDisabled(true, ROLLED_BACK);
     await reportRollback(store, witness === null ? { needsRestart: sawLoss } : { witness }, clock.now());

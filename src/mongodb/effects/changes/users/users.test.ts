@@ -11,6 +11,7 @@ import {
 } from '../../../../../test/support/effects/rig.ts';
 import { secret } from '../../../../base/secret.ts';
 import { MINUTE, SECOND } from '../../../../base/units.ts';
+import { listRevocations } from '../../../../security/revocations.ts';
 
 interface UserStatus {
   readonly phase: string;
@@ -268,7 +269,7 @@ test("B3.4 a secret of that name that is somebody else's is not overwritten", as
   await control.close();
 });
 
-test("B3.5 a vanished MongoDB holds up no user's deletion, and users of a deleted cluster wait for a new one", async () => {
+test("B3.5 a vanished MongoDB holds up no user's deletion, and a new one gets its users only if they are applied again", async () => {
   const { clock, store, fleet, control, reason } = await ready();
   await create(store, 'MongoDBUser', 'app', appUser());
   await create(store, 'MongoDBUser', 'gone', appUser({ username: 'gone' }));
@@ -276,7 +277,7 @@ test("B3.5 a vanished MongoDB holds up no user's deletion, and users of a delete
   await store.update(clusterKey('orders'), { delete: true });
   await clock.advance(10 * SECOND);
   expect(await store.get(clusterKey('orders'))).toBeNull();
-  expect(await reason('app')).toBe('ClusterNotFound');
+  expect(await reason('app')).toBe('DatabaseDeleted');
   const rows = async () => (await control.secrets.list('users/default/')).map((row) => row.split('/')[2]);
   expect(new Set(await rows())).toEqual(new Set(['orders-app-admin', 'orders-gone-admin']));
   await store.update(userKey('gone'), { delete: true });
@@ -286,8 +287,30 @@ test("B3.5 a vanished MongoDB holds up no user's deletion, and users of a delete
   await create(store, 'MongoDB', 'orders', replicaSet());
   await clock.advance(10 * SECOND);
   expect((await statusOf(store, 'orders'))?.phase).toBe('Ready');
+  expect(await reason('app')).toBe('DatabaseDeleted');
+  expect(fleet.users('orders-0')).not.toContain('admin.app');
+  await store.update(userKey('app'), { annotations: {} });
+  await clock.advance(1 * SECOND);
   expect(await reason('app')).toBe('Applied');
   expect(fleet.users('orders-0')).toContain('admin.app');
+  await control.close();
+});
+
+test('a replaced password and a dropped user are recorded, and other changes are not', async () => {
+  const { clock, store, control } = await ready();
+  const recorded = async () =>
+    (await listRevocations(store)).map(({ kind, name }) => `${kind} ${name}`).sort();
+  const setPassword = async (value: string) => {
+    await control.secrets.put('users/default/pw/password', secret(value));
+    await clock.advance(MINUTE);
+  };
+  await create(store, 'MongoDBUser', 'app', appUser({ passwordSecretKeyRef: { name: 'pw' } }));
+  for (const value of ['one', 'one']) await setPassword(value);
+  expect(await recorded()).toEqual([]);
+  await setPassword('two');
+  await store.update(userKey('app'), { delete: true });
+  await clock.advance(SECOND);
+  expect(await recorded()).toEqual(['password admin.app', 'user admin.app']);
   await control.close();
 });
 
