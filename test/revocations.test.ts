@@ -177,7 +177,12 @@ async function recordOf(at: Installation, isCurrent: boolean) {
     database: { metadata: DATABASE },
     users: objects.map(({ metadata: { name }, spec }) => ({ metadata: { name }, spec })),
     otherUsers: [],
-    secrets: Object.fromEntries(objects.map(({ spec }) => [`${spec.username}/password`, 'old'])),
+    secrets: Object.fromEntries(
+      objects.map(({ spec: { username } }) => [
+        `${username}/password`,
+        isCurrent && username === 'gone-password' ? 'new' : 'old',
+      ]),
+    ),
     revocations: isCurrent ? await listRevocations(at.store) : [],
   };
   return { record, storage: { metadata: DATABASE }, backup: { status: {} } } as never;
@@ -386,6 +391,17 @@ test('the plan names the users that stay out and those that Belay never declared
   expect(notes({}, { allUsers: true })).toMatch(/without a MongoDBUser .*admin\.gone-user/);
   const { input, restore } = restoreOf(at, { target: 'other' });
   expect(disabledUsers(input, { ...restore, allUsers: true })).toEqual({});
+});
+
+test('a new installation that has applied the unchanged file gets the current password from the record', async () => {
+  const store = await openIn(temporaryDirectory());
+  const deps = { store, secrets: await openSecrets(store, MASTER_KEY), audit: NO_AUDIT };
+  await deps.secrets.put(passwordPath('gone-password'), secret('old'));
+  await inherit(deps, DATABASE, await recordOf(await makeInstallation(), true), {
+    mode: 'takeOver',
+    caller: ADMIN,
+  });
+  expect((await deps.secrets.get(passwordPath('gone-password')))?.reveal()).toBe('new');
 });
 
 test('a replaced store that lacks a known revocation vouches for no token', async () => {

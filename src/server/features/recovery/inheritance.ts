@@ -107,8 +107,10 @@ async function compareSecrets(
       generated.includes(path) &&
       origin === null &&
       (await deps.secrets.get(namedSecret(namespace, secretOf(key), 'connectionString.standard'))) === null;
+    // A new installation has applied the user's file before it knew of the reset.
+    const isOutdated = stored !== null && (await findBar(revocations, path, stored)) !== undefined;
     if (origin === 'deleted') deleted.push(key);
-    else if (stored !== null && !isUnused) changed.push(key);
+    else if (stored !== null && !isUnused && !isOutdated) changed.push(key);
     else ((await findBar(revocations, path, secret(value))) ? barred : missing).push(key);
   }
   // The recorded CA must not be added to a Secret that has a new certificate.
@@ -158,11 +160,11 @@ async function restoreSecrets(
   { caller, mode }: Purpose,
 ): Promise<Inherited> {
   const { namespace } = database;
-  const { missing, changed, deleted, barred } = await compareSecrets(deps, database, record);
   await importRevocations(
     deps.store,
     revokedSince(revocationsIn(record, database), await listRevocations(deps.store)),
   );
+  const { missing, changed, deleted, barred } = await compareSecrets(deps, database, record);
   await refuseExposure(
     deps,
     namespace,
