@@ -90,7 +90,7 @@ export function DeleteDatabase({ database, onClose }: DatabaseProps & { onClose:
       <div>
         {isBackupsOnlySpec(spec)
           ? BACKUPS_ONLY_DELETION
-          : 'To stop the database and keep its volumes, suspend it instead.'}
+          : 'To stop the database and keep its volumes, suspend it instead. Its MongoDBUsers stay, and return only with its data or when you apply them again.'}
       </div>
       <Checkbox
         label="Keep its backups and saved oplog"
