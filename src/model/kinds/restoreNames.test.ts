@@ -57,7 +57,7 @@ test.each([
   [{ users: 'Include', namespaces: ['shop.*', 'crm.a'], replace: true }, []],
   [{ users: 'Include', namespaces: ['shop.*'], restoreAs: 'shop.*' }, []],
   [{ users: 'Only', namespaces: ['shop.*'] }, []],
-  [{ users: 'Include' }, ['users']],
+  [{ users: 'Include' }, []],
   [{ users: 'Include', namespaces: ['shop.*'] }, ['users']],
   [{ users: 'Include', namespaces: ['shop.a'], replace: true }, ['users']],
   [{ users: 'Only', namespaces: ['admin.*'] }, ['namespaces']],
