@@ -11,6 +11,7 @@ const COMMANDS: Readonly<Record<string, string | null>> = {
   issueClientCertificate: 'certificate issue',
   rotateCertificateAuthority: 'rotate ca',
   createSignInLink: 'console',
+  confirmToken: 'token confirm',
   createApiKey: 'api-key',
   revokeApiKey: 'api-key',
   switchMaintenance: 'maintenance switch',
