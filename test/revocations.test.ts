@@ -8,6 +8,9 @@ import { revokedSince } from '../src/base/revocations.ts';
 import { secret } from '../src/base/secret.ts';
 import { keyOf } from '../src/engine/informer.ts';
 import type { Store } from '../src/engine/store.ts';
+import { parseRevocations } from '../src/model/kinds/revocation.ts';
+import { withLockOut } from '../src/mongodb/effects/changes/users/lockedOut.ts';
+import { lockOutCredential } from '../src/mongodb/effects/changes/users/userObjects.ts';
 import { knownAccess } from '../src/mongodb/effects/protection/restore/knownAccess.ts';
 import type { DesiredUser } from '../src/mongodb/plan/changes/users/types.ts';
 import { hasRevokedPassword } from '../src/mongodb/plan/changes/users/users.ts';
@@ -16,7 +19,7 @@ import { userRulesOf } from '../src/mongodb/plan/protection/collectionRestore/om
 import { contentNotes } from '../src/mongodb/plan/protection/restore/contents.ts';
 import { disabledUsers, userName } from '../src/mongodb/plan/protection/restore/returningUsers.ts';
 import type { ActiveRestore } from '../src/mongodb/plan/protection/restore/types.ts';
-import { listRevocations } from '../src/security/revocations.ts';
+import { listRevocations, recordRevocation } from '../src/security/revocations.ts';
 import { openSecrets } from '../src/security/secrets.ts';
 import { openTokens } from '../src/security/tokens.ts';
 import { recognizeHost } from '../src/server/auth/hostKeys.ts';
@@ -152,7 +155,7 @@ function restoreOf(at: Installation, { target, source: fields = {}, informer = a
     all: [],
     state,
     desired,
-    observed: { ...SCENE.observed, users: observed as never },
+    observed: { ...SCENE.observed, users: observed as unknown as DesiredUser[] },
   };
   return { input, restore };
 }
@@ -402,6 +405,22 @@ test('a new installation that has applied the unchanged file gets the current pa
     caller: ADMIN,
   });
   expect((await deps.secrets.get(passwordPath('gone-password')))?.reveal()).toBe('new');
+});
+
+test('a lock-out that could not replace the credentials holds in a restore and in a clone', async () => {
+  const at = await makeInstallation();
+  const user = at.objects.find(({ spec }) => spec.username === 'kept-certificateuser')!;
+  const credential = { ...lockOutCredential(DATABASE, user.spec), lockedOut: user.metadata.uid };
+  await recordRevocation(at.store, credential, Date.now());
+  const records = await listRevocations(at.store);
+  expect(parseRevocations(JSON.stringify(records))).toEqual(records);
+  const informer = await informerOf(at.store);
+  expect(await probeData(at, { target: 'clone', informer })('certificateUser', 'kept')).toBe('refused');
+  const { input, restore } = restoreOf(at, { informer });
+  const users = input.observed.users.map((each) => withLockOut(each, user.metadata.uid));
+  expect(
+    disabledUsers({ ...input, observed: { ...input.observed, users } }, restore).replacedPasswords,
+  ).toContain(userName(user.spec));
 });
 
 test('a replaced store that lacks a known revocation vouches for no token', async () => {

@@ -12,6 +12,7 @@ export const revocationSchema: z.ZodType<Revocation> = z.union([
     kind: z.enum(['user', 'password']),
     database: z.string(),
     ...common,
+    lockedOut: z.string().exactOptional(),
     barred: z.array(z.object({ secret: z.string(), digest: z.string() })).exactOptional(),
   }),
 ]);

@@ -161,7 +161,7 @@ test.each<[string, () => Fields]>([
     // The first two are in the backups, and the third is in the data that the first restore keeps.
     const tried = name === 'undo' ? replaced.slice(2) : replaced.slice(0, 2);
     expect(await acceptedDuring(ports, [...tried, FORMER], () => restore(db, name, spec()))).toEqual([]);
-    expect(await usersIn(db)).toEqual(['manual', 'reader', 'steady']);
+    expect(await usersIn(db)).toEqual(['app', 'manual', 'reader', 'steady']);
     await untilAccepted(current!);
     await untilAccepted(await systemLogin());
     expect(await contents(db)).toEqual({ 'shop.items': [1] });
@@ -200,7 +200,7 @@ test("staging never accepts production's passwords, unless the restore asks for 
       await acceptedDuring([port], [STEADY, MANUAL, FORMER, ...replaced.slice(0, 2)], refresh),
       backup,
     ).toEqual([]);
-    expect(await usersIn(staging)).toEqual(['steady']);
+    expect(await usersIn(staging)).toEqual(['app', 'steady']);
     expect(await accepts(port, own)).toBe(true);
   }
   await stack.run('restore', 'create', 'staging', '--backup', 'snapshot', '--users', '--yes');

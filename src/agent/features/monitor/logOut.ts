@@ -43,7 +43,8 @@ async function logOutUser(client: MongoClient, request: LogOutRequest): Promise<
   const mechanisms = Object.keys(found['credentials']).filter((name) => name.startsWith('SCRAM-'));
   if (password)
     await client.db(db).command({ updateUser: user, pwd: password.reveal(), mechanisms, ...LOCAL });
-  if (disable) await disablePasswords(client, [idOf(request)]);
+  if (disable && mechanisms.length > 0)
+    await disablePasswords(client, { replacedPasswords: [idOf(request)] });
   const userId = new UUID();
   // A certificate cannot be disabled, so its user is allowed no address.
   const restriction = disable && mechanisms.length === 0 && { authenticationRestrictions: NOWHERE };

@@ -28,6 +28,8 @@ export function knownAccess(
     .all('MongoDBUser')
     .filter((user) => user.metadata.deletionTimestamp === null)
     .filter((user) => pathOf(databaseKeyOf(user)) === pathOf(source.metadata))
+    // A lock-out marks a user with a certificate by its uid.
+    .filter(({ metadata }) => !revocations.some(({ lockedOut }) => lockedOut === metadata.uid))
     .map(({ spec }) => userName(spec));
   return { revocations, managed, declaredBySource };
 }

@@ -138,7 +138,7 @@ function declaredUsers(input: PlannerInput, { access }: Returning, time: Millis)
   const changed = [...observed.users, ...dataAccessUsers(input)].filter((user) => {
     const applied = state.users.find(({ uid }) => uid === user.uid);
     if (applied === undefined || applied.unproven) return takesOver(user);
-    if (user.deleting || hasRevokedPassword(state, user)) return true;
+    if (user.deleting || user.lockedOut || hasRevokedPassword(state, user)) return true;
     // A password that cannot be set again stays, unless it has been replaced.
     if (user.passwordFingerprint === null || user.skipped) return replaced.includes(userName(user));
     return applied.password?.fingerprint !== user.passwordFingerprint || applied.password.since > time;
