@@ -423,6 +423,13 @@ test('a lock-out that could not replace the credentials holds in a restore and i
   ).toContain(userName(user.spec));
 });
 
+test("a backup from before an adoption is the database's own, if it has its replica set's name", async () => {
+  const at = await makeInstallation();
+  const accessWith = (name = '') =>
+    probeData(at, { source: { prefix: 'pbm', replicaSets: [{ name }] } })('undeclaredUser', 'kept');
+  expect([accessWith(SCENE.state.replicaSets[0]?.name), accessWith('other')]).toEqual(['works', 'refused']);
+});
+
 test('a replaced store that lacks a known revocation vouches for no token', async () => {
   const at = await makeInstallation();
   await rollBack(at);

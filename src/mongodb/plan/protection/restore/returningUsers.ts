@@ -6,6 +6,7 @@
 import { judgeAccess, type Revocable } from '../../../../base/revocations.ts';
 import { HOUR, type Millis } from '../../../../base/units.ts';
 import { EXTERNAL_DB, SYSTEM_USERNAMES } from '../../../../model/kinds/user.ts';
+import { databaseOf } from '../../../../protocol/backupDirectory.ts';
 import type { DisabledUsers } from '../../../../protocol/dataDirectory.ts';
 import { dataAccessUsers } from '../../changes/users/dataAccess.ts';
 import type { DesiredUser } from '../../changes/users/types.ts';
@@ -18,7 +19,7 @@ import { managedUsersOf } from '../backup/state.ts';
 import { isOwnData } from './origin.ts';
 import { filesNameOf, restoredUntil } from './source.ts';
 import { keptFor, recoveryUserOf } from './state.ts';
-import type { AcceptedRestore, ActiveRestore } from './types.ts';
+import type { AcceptedRestore, ActiveRestore, RestoreSource } from './types.ts';
 
 export type Returning = Pick<
   AcceptedRestore,
@@ -81,6 +82,15 @@ function onceDropped(state: State, request: Returning): readonly string[] {
   ];
 }
 
+/** A backup that PBM took before an adoption is not in a directory of Belay's, and has only the name of its replica set. */
+function isOfOtherDatabase(state: State, source: RestoreSource): boolean {
+  if (awaitsClone(state) || isOwnData(state, source)) return false;
+  const isFromBelay = databaseOf(source.prefix) !== source.prefix;
+  return (
+    isFromBelay || !source.replicaSets.some(({ name }) => state.replicaSets.some((set) => set.name === name))
+  );
+}
+
 /** The decision for every full restore, undo, clone and recovery. `declared` are the MongoDBUsers that `state` may still lack. */
 export function returningUsers(
   state: State,
@@ -90,7 +100,7 @@ export function returningUsers(
   const { source, namespaces, access, allUsers } = request;
   if (namespaces.length > 0 || allUsers) return NONE;
   const system = systemUserNames(state);
-  if (source !== null && !awaitsClone(state) && !isOwnData(state, source)) {
+  if (source !== null && isOfOtherDatabase(state, source)) {
     const known = new Set([...(source.settings?.users ?? []), ...(access?.managed ?? [])]);
     return { ...NONE, isForeign: true, dropped: [...known].filter((name) => !system.includes(name)) };
   }
