@@ -126,18 +126,15 @@ export class UserIndex extends ObjectIndex<'MongoDBUser'> {
   /** The user belongs to a deleted database with the name of `cluster`, and `cluster` has not got that database's data. */
   isLeftBehind(cluster: StoredObject, user: User, recovered?: DataSource): boolean {
     if (!(LEFT_ANNOTATION in user.metadata.annotations)) return false;
-    const source = recovered ?? this.#dataSourceOf(cluster);
-    const namespace = source?.namespace ?? cluster.metadata.namespace;
-    const backup = source && this.#informer.get({ kind: 'Backup', namespace, name: source.backup });
+    const backup = this.#backupOf(cluster, recovered ?? this.#dataSourceOf(cluster));
     return !backup || pathOf(databaseKeyOf(backup)) !== pathOf(cluster.metadata);
   }
 
   /** Whether `cluster` is a clone or has `recovered` its data, and its source had a MongoDBUser for the same database user. */
   inherits(cluster: StoredObject, user: User, recovered?: DataSource): boolean {
     const source = recovered ?? this.#dataSourceOf(cluster);
-    const namespace = source?.namespace ?? cluster.metadata.namespace;
-    const backup = source && this.#informer.get({ kind: 'Backup', namespace, name: source.backup });
-    if (!backup) return false;
+    const backup = this.#backupOf(cluster, source);
+    if (!source || !backup) return false;
     const name = qualifiedName(user.spec);
     const { managedUsers, uid = '' } = backup.status?.source ?? {};
     if (managedUsers?.includes(name)) return true;
@@ -146,12 +143,17 @@ export class UserIndex extends ObjectIndex<'MongoDBUser'> {
     if (isRecovery) return managedUsers === undefined || !backup.status?.settings?.users.includes(name);
     const ref = backup.spec.mongodbResourceRef;
     const until = Math.max(createdAt(backup), pointOf(source)?.time || 0);
-    return this.of({ namespace: ref.namespace ?? namespace, name: ref.name }).some(
+    return this.of({ namespace: ref.namespace ?? backup.metadata.namespace, name: ref.name }).some(
       (other) =>
         qualifiedName(other.spec) === name &&
         createdAt(other) <= until &&
         !other.status?.conditions?.some(({ reason }) => reason === 'UserExists'),
     );
+  }
+
+  #backupOf({ metadata }: StoredObject, source: DataSource | undefined): StoredObject<'Backup'> | null {
+    const namespace = source?.namespace ?? metadata.namespace;
+    return source ? this.#informer.get({ kind: 'Backup', namespace, name: source.backup }) : null;
   }
 
   /** The clone's Restore outlasts the removal of `spec.dataSource`. */

@@ -67,8 +67,8 @@ export const setUsers = (work: Work, via: string, change: UserChange): Promise<E
 export async function resetSystemUsers(
   work: Work,
   via: string,
-  isWanted: (user: string) => boolean,
   change: UserChange = {},
+  isWanted: (user: string) => boolean = () => true,
 ): Promise<Effect> {
   const { state, desired } = work;
   const users = (await systemUsers(work)).filter(({ user }) => isWanted(user));
@@ -86,12 +86,12 @@ export function resetUsers(work: Work, via: string): Promise<Effect> {
   const { state } = work;
   const restore = state.restore?.active;
   // After a failure, the members may still have the present data.
-  if (restore === undefined || restore.outcome !== undefined) return resetSystemUsers(work, via, () => true);
+  if (restore === undefined || restore.outcome !== undefined) return resetSystemUsers(work, via);
   const { isForeign, dropped } = returningUsersOf(inputOf(work), restore);
   const drop = dropped.map((name) => {
     const dot = name.indexOf('.');
     return { db: name.slice(0, dot), user: name.slice(dot + 1) };
   });
   const own = [...loadingUsers(state, restore), `${systemPrefix(state)}databaseAdmin`];
-  return resetSystemUsers(work, via, () => true, { drop, ...(isForeign && { dropAllBut: own }) });
+  return resetSystemUsers(work, via, { drop, ...(isForeign && { dropAllBut: own }) });
 }

@@ -73,6 +73,7 @@ function userNotes(state: State, request: Request, planned: boolean): readonly s
   const accounted = new Set([...own, ...dropped, ...disabled, ...expected]);
   const undeclared = users.filter((user) => !accounted.has(user));
   const list = listed(undeclared, isPartial);
+  const evenIf = `even if they were deleted since${allUsers ? '' : ' outside Belay'}`;
   return [
     removed.length > 0 &&
       `deleted users stay deleted: ${listed(removed, false)}; to bring one back, apply its MongoDBUser`,
@@ -80,8 +81,8 @@ function userNotes(state: State, request: Request, planned: boolean): readonly s
       `passwords that were replaced since do not work: ${listed(locked, false)}; to set one, apply a MongoDBUser`,
     undeclared.length > 0 &&
       (time === null
-        ? `users without a MongoDBUser return with the backup's passwords and roles, even if they were deleted since${allUsers ? '' : ' outside Belay'}: ${list}`
-        : `users without a MongoDBUser return as they were at that time, even if they were deleted since${allUsers ? '' : ' outside Belay'}; when the backup was taken, they were ${list}`),
+        ? `users without a MongoDBUser return with the backup's passwords and roles, ${evenIf}: ${list}`
+        : `users without a MongoDBUser return as they were at that time, ${evenIf}; when the backup was taken, they were ${list}`),
   ].filter((note) => note !== false);
 }
 

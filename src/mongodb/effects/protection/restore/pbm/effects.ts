@@ -74,7 +74,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
       config: foundingConfig(inputOf(work), restore, member(work, via).replicaSet),
     }),
   ),
-  createUsers: stage((work, via) => resetSystemUsers(work, via, (user) => !isDatabaseAdmin(work, user))),
+  createUsers: stage((work, via) => resetSystemUsers(work, via, {}, (user) => !isDatabaseAdmin(work, user))),
   announceConfigPrimary: stage(reopen),
   addShards: stage((work, via, _, target) => {
     // addShard discovers the other members from the primary.
@@ -126,7 +126,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
         : disabledUsers(inputOf(work), restore)),
     };
   }),
-  resetUsers: stage((work, via) => resetUsers(work, via)),
+  resetUsers: stage(resetUsers),
   announcePrimary: stage(async (work, via, restore) => {
     if (restore.source?.physical) {
       const configured = await restoreConfig(work, via, restore);
