@@ -141,7 +141,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
     readConnectionWithPassword explainMaintenance discoverReplicaSet inspectSource killOp
     sendMcpMessage endMcpSession sendMcpMessageReadWrite endMcpSessionReadWrite`,
   'nowhere: they change nothing that a resource describes': `
-    createToken revokeToken signIn signOut createSignInLink createJoinToken createApiKey revokeApiKey registerPodAgent
+    createToken revokeToken confirmToken signIn signOut createSignInLink createJoinToken createApiKey revokeApiKey registerPodAgent
     rotateCertificateAuthority createBackupStorage approveStorage recoverDatabase
     createRehearsal replaceRehearsal patchRehearsal deleteRehearsal cancelRehearsal
     setNotificationDestination deleteNotificationDestination testNotificationDestination
