@@ -94,7 +94,13 @@ const lockOut = object({ tokens: list(lockedToken), users: list(lockedUser) });
 export type LockOut = z.output<typeof lockOut>;
 
 const names = z
-  .array(z.string().regex(/^\P{Cc}+$/u, 'must be text without control characters'))
+  .array(
+    z
+      .string()
+      .refine((name) => name !== '' && !name.includes('\0'), {
+        error: 'must be text without a NUL character',
+      }),
+  )
   .max(100, { error: 'must have at most 100 entries' })
   .default([]);
 

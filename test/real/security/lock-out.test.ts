@@ -178,6 +178,10 @@ describe.each(Object.entries(SHAPES))('%s', (_, shape) => {
       await db.commandOn(primary, create, admin);
     }
     await db.commandOn(primaries[0]!, { createUser: 'reader', pwd: 'known', roles: ['read'] }, admin, 'shop');
+    const documents = [{ _id: 'admin.broken', user: 'broken', db: 'admin', roles: [1, { role: 2 }] }];
+    await codeOf(
+      db.commandOn(primaries[0]!, { insert: 'system.users', documents }, await db.login('backup')),
+    );
     const undeclared = async (): Promise<Document[]> =>
       (await stack.server.api.get<AccessList>('/api/v1/access')).items.filter(
         ({ origin }) => origin === 'undeclared',

@@ -3,7 +3,7 @@
  * connection out at its next request if the user's id has changed, so the primary changes the id, and each server kills the running work.
  */
 import { hash } from 'node:crypto';
-import { Binary, type Document, type MongoClient, UUID } from 'mongodb';
+import { Binary, type Collection, type Document, type MongoClient, UUID } from 'mongodb';
 import { type Clock, pause } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
@@ -18,13 +18,10 @@ const REPLICATION_POLL: Millis = 50;
 /** A lost majority must not keep the primary from logging a user out. Each member confirms the change in `endSessions`. */
 const LOCAL = { writeConcern: { w: 1 } };
 
-const idOf = ({ db, user }: UserName): string => `${db}.${user}`;
+const usersOf = (client: MongoClient): Collection => client.db('admin').collection('system.users');
 
-const findUser = (client: MongoClient, name: UserName): Promise<Document | null> =>
-  client
-    .db('admin')
-    .collection<{ _id: string }>('system.users')
-    .findOne({ _id: idOf(name) }, { readPreference: 'primaryPreferred' });
+const findUser = (client: MongoClient, { user, db }: UserName): Promise<Document | null> =>
+  usersOf(client).findOne({ user, db }, { readPreference: 'primaryPreferred' });
 
 /** Runs on a primary. The credentials change before the id, so that a client that was logged out cannot log in again. */
 export async function logOut(
@@ -43,15 +40,11 @@ async function logOutUser(client: MongoClient, request: LogOutRequest): Promise<
   const mechanisms = Object.keys(found['credentials']).filter((name) => name.startsWith('SCRAM-'));
   if (password)
     await client.db(db).command({ updateUser: user, pwd: password.reveal(), mechanisms, ...LOCAL });
-  if (disable && mechanisms.length > 0)
-    await disablePasswords(client, { replacedPasswords: [idOf(request)] });
+  if (disable && mechanisms.length > 0) await disablePasswords(client, { replacedPasswords: [found['_id']] });
   const userId = new UUID();
   // A certificate cannot be disabled, so its user is allowed no address.
   const restriction = disable && mechanisms.length === 0 && { authenticationRestrictions: NOWHERE };
-  await client
-    .db('admin')
-    .collection<{ _id: string }>('system.users')
-    .updateOne({ _id: idOf(request) }, { $set: { userId, ...restriction } }, LOCAL);
+  await usersOf(client).updateOne({ user, db }, { $set: { userId, ...restriction } }, LOCAL);
   return { user, db, userId: userId.toHexString() };
 }
 

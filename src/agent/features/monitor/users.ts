@@ -31,6 +31,15 @@ export function isAdministrative({ resource: { anyResource, db, collection }, ac
   );
 }
 
+const TEXT = { $type: 'string' };
+/** A document that was written by hand must not hide the other users. The server lets nobody log in with a malformed one. */
+const WELL_FORMED = {
+  user: TEXT,
+  db: TEXT,
+  roles: { $type: 'array', $not: { $elemMatch: { $not: { $type: 'object' } } } },
+  $nor: [{ roles: { $elemMatch: { $nor: [{ role: TEXT, db: TEXT }] } } }],
+};
+
 const roleId = ({ db, role }: Document): string => `${db}.${role}`;
 
 export async function readUsers(client: MongoClient): Promise<UserList> {
@@ -38,7 +47,7 @@ export async function readUsers(client: MongoClient): Promise<UserList> {
   const reading = { readPreference: 'primaryPreferred' } as const;
   const documents = await admin
     .collection('system.users')
-    .find({}, { projection: { customData: 0 }, ...reading })
+    .find(WELL_FORMED, { projection: { customData: 0 }, ...reading })
     .toArray();
   const held = new Map<string, Document>(
     documents.flatMap(({ roles }) => (roles as Document[]).map((role) => [roleId(role), role] as const)),

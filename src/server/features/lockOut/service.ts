@@ -20,12 +20,12 @@ import { admitRequest, createOperation } from '../operations/service.ts';
 import { activityOf } from './activity.ts';
 import { DATABASES_AT_ONCE, storedAccess } from './list.ts';
 import { findUser, type Target } from './targets.ts';
-import { findToken } from './tokens.ts';
+import { type FoundToken, findToken } from './tokens.ts';
 
 export interface Caller {
   readonly identity: Identity;
   readonly isPlan: boolean;
-  readonly audit: (entry: Pick<AuditEntry, 'namespace' | 'target' | 'regarding' | 'detail'>) => Promise<void>;
+  readonly audit: (entry: Pick<AuditEntry, 'namespace' | 'target' | 'detail'>) => Promise<void>;
 }
 
 type Outcome = Pick<LockedUser, 'operation' | 'failure' | 'unconfirmed'>;
@@ -37,7 +37,7 @@ const databaseOf = (target: Target): { readonly namespace: string; readonly name
 
 /** A wrong name changes nothing, because every name is looked up first. */
 export async function lockOut(deps: ApiDeps, request: LockOutRequest, caller: Caller): Promise<LockOut> {
-  const { identity, isPlan, audit } = caller;
+  const { identity, isPlan } = caller;
   const what = 'lock out users and tokens';
   if (request.tokens.length > 0) requireRole(identity, 'admin', null, what);
   requireRole(identity, 'operator', request.namespace, what);
@@ -48,21 +48,7 @@ export async function lockOut(deps: ApiDeps, request: LockOutRequest, caller: Ca
     for (const { namespace } of [target, databaseOf(target)])
       requireRole(identity, 'operator', namespace, what);
 
-  // The join tokens and sessions can be listed only before they end, and the secrets only after the token's last read.
-  const stored = found.length === 0 ? [] : await storedAccess(deps);
-  for (const { revoke, target, name } of isPlan ? [] : found) {
-    if (revoke === null) continue;
-    await audit({ target, detail: `name=${name}` });
-    await revoke();
-  }
-  const tokens: LockedToken[] = [];
-  for (const token of found)
-    tokens.push({
-      id: token.id,
-      name: token.name,
-      wasRevoked: token.revoke === null,
-      ...(await activityOf(deps, token, stored)),
-    });
+  const tokens = found.length === 0 ? [] : await revokeTokens(deps, found, caller);
   for (const { namespace, user } of request.replaceSecrets ? tokens.flatMap(({ secrets }) => secrets) : [])
     if (user !== undefined) targets.push(await findUser(deps, namespace, user));
 
@@ -87,6 +73,28 @@ export async function lockOut(deps: ApiDeps, request: LockOutRequest, caller: Ca
     }),
   );
   return { tokens, users };
+}
+
+async function revokeTokens(
+  deps: ApiDeps,
+  found: readonly FoundToken[],
+  { isPlan, audit }: Caller,
+): Promise<readonly LockedToken[]> {
+  // Join tokens and sessions can be listed only before they end, and the other credentials only after the token's last request.
+  const before = await storedAccess(deps);
+  for (const { revoke, target, name } of found) {
+    if (isPlan || revoke === null) continue;
+    await audit({ target, detail: `name=${name}` });
+    await revoke();
+  }
+  const all = [...before, ...(isPlan ? [] : await storedAccess(deps))];
+  const stored = [...new Map(all.map((entry) => [`${entry.kind} ${entry.id}`, entry])).values()];
+  const tokens: LockedToken[] = [];
+  for (const token of found) {
+    const { id, name, revoke } = token;
+    tokens.push({ id, name, wasRevoked: revoke === null, ...(await activityOf(deps, token, stored)) });
+  }
+  return tokens;
 }
 
 /** Locks out the users of one database. A failure for one of them does not spare the others. */
