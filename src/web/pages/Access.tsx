@@ -12,9 +12,6 @@ function targetOf({ kind, id, name, namespace }: Entry): LockOutTarget | undefin
   return TOKEN_KINDS.includes(kind) ? { name, body: { tokens: [id] } } : undefined;
 }
 
-/** Undeclared users come first, and Belay's own last. */
-const rankOf = ({ origin }: Entry): number => (origin === 'undeclared' ? 0 : origin === 'system' ? 2 : 1);
-
 export function Access(): ReactNode {
   const list = useGet('GET access', {}, 60_000);
   const [target, setTarget] = useState<LockOutTarget>();
@@ -35,7 +32,7 @@ export function Access(): ReactNode {
                 </Notice>
               )}
               <Table
-                rows={items.toSorted((a, b) => rankOf(a) - rankOf(b))}
+                rows={items}
                 rowKey={({ kind, namespace, id, shard }) => [kind, namespace, id, shard].join()}
                 pageSize={50}
                 empty={<Empty title="No users or certificates" />}

@@ -250,7 +250,9 @@ test('the page Access locks out a token, and the user with the password that it 
 }, async () => {
   const body = { name: 'laptop', role: 'admin' };
   const { token } = await stack.server.api.request<{ token: string }>('POST', '/api/v1/tokens', { body });
-  const uri = await paste('belay connect orders --user orders-app --print', { BELAY_TOKEN: token });
+  const uri = await paste('belay connect orders --user orders-app --print -n default', {
+    BELAY_TOKEN: token,
+  });
   await page.getByRole('link', { name: 'Access' }).click();
   await button('Lock out', row('laptop')).click();
   await sees(/it read the password of orders-app/);
@@ -264,7 +266,7 @@ test('the page Access locks out a token, and the user with the password that it 
   await button('Done', dialog()).click();
   await check('access');
   expect(await row('laptop').count()).toBe(0);
-  expect(await paste('belay connect orders --user orders-app --print')).not.toBe(uri);
+  expect(await paste('belay connect orders --user orders-app --print -n default')).not.toBe(uri);
 });
 
 test('a destination is added and tested, and shows a failing delivery', { timeout: LONG }, async () => {

@@ -48,8 +48,15 @@ function closedAtEnd(client: MongoClient): MongoClient {
 }
 
 test('its five commands end every access of the intruder, and show what was changed', async () => {
-  await stack.apply(user('shop', 'reports'));
-  await stack.untilPhase('shop-reports', 'Ready', 'default', 'mongodbusers');
+  for (const username of ['app', 'reports']) {
+    const spec = {
+      username,
+      mongodbResourceRef: { name: 'shop' },
+      roles: [{ name: 'readWrite', db: 'sales' }],
+    };
+    await stack.apply({ ...user('shop', username), spec });
+    await stack.untilPhase(`shop-${username}`, 'Ready', 'default', 'mongodbusers');
+  }
   const laptop = await adminToken(stack.server.api, 'laptop');
   const ci = await adminToken(laptop.api, 'ci');
   const invitation = await post(laptop.api, 'join-tokens', {});

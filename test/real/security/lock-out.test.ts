@@ -1,3 +1,4 @@
+// @builds 7.0 8.0
 // @module-tag sharding
 /** Lock-outs on real servers, judged by the clients that are connected meanwhile. */
 import { setTimeout as sleep } from 'node:timers/promises';

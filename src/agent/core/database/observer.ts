@@ -374,7 +374,7 @@ export class Observer {
     return due ? Math.max(0, this.#loginAt - now) : Number.POSITIVE_INFINITY;
   }
 
-  async #read(): Promise<void> {
+  async #read(isAfterLogOut = false): Promise<void> {
     const [seen, config] = [this.#seen, this.#config];
     if (!seen || !config || !this.#watched) return;
     const isRouter = config.product === 'mongos';
@@ -386,10 +386,10 @@ export class Observer {
       ? this.#reader.readRouter(seen, client)
       : this.#reader.readMember(seen, client, config.role));
     if (login === 'valid') return this.#reader.readClusterAuthMode(seen, client);
-    // A rotation can end the connection, and then the next password works.
-    if (config.nextMonitor !== null && !this.#triedNext) this.#refreshAgain = true;
-    else seen.authenticated = false;
     this.#logOut();
+    // A rotation can end the connection, and then the next password works.
+    if (config.nextMonitor !== null && !isAfterLogOut) return this.#read(true);
+    seen.authenticated = false;
   }
 
   async #logIn(seen: Observation): Promise<void> {

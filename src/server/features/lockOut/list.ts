@@ -149,6 +149,9 @@ async function usersOf(deps: ApiDeps, database: StoredObject<'MongoDB'>): Promis
   return { items, unknown: reasons.map((reason) => ({ namespace, database: name, reason })) };
 }
 
+/** Undeclared users come first, and Belay's own last. */
+const rankOf = ({ origin }: Access): number => (origin === 'undeclared' ? 0 : origin === 'system' ? 2 : 1);
+
 /** Without `namespaces`, lists the whole installation. */
 export async function listAccess(
   deps: ApiDeps,
@@ -166,7 +169,7 @@ export async function listAccess(
     items: [
       ...lists.flatMap(({ items }) => items),
       ...(await storedAccess(deps)).filter(({ namespace }) => isShown(namespace)),
-    ],
+    ].sort((a, b) => rankOf(a) - rankOf(b)),
     unknown: lists.flatMap(({ unknown }) => unknown),
   };
 }
