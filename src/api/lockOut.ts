@@ -95,11 +95,9 @@ export type LockOut = z.output<typeof lockOut>;
 
 const names = z
   .array(
-    z
-      .string()
-      .refine((name) => name !== '' && !name.includes('\0'), {
-        error: 'must be text without a NUL character',
-      }),
+    z.string().refine((name) => name !== '' && !name.includes('\0'), {
+      error: 'must be text without a NUL character',
+    }),
   )
   .max(100, { error: 'must have at most 100 entries' })
   .default([]);

@@ -150,6 +150,30 @@ describe.each(Object.entries(SHAPES))('%s', (_, shape) => {
     });
   });
 
+  test.skipIf(isSharded)(
+    'a secondary that does not replicate is named, and logs the user out when it has caught up',
+    async () => {
+      const login = await declare('late');
+      const [secondary, primary] = [
+        await db.member({ state: 'SECONDARY' }),
+        await db.member({ state: 'PRIMARY' }),
+      ];
+      const clients = [await connect(primary, login), await connect(secondary, login)];
+      const admin = await connect(secondary, await db.login('backup'));
+      await admin.db('admin').command({ fsync: 1, lock: true });
+      const { code, out } = await stack
+        .belay(['lock-out', '--user', 'shop-late'])
+        .finally(() => admin.db('admin').command({ fsyncUnlock: 1 }));
+      expect([code, [...out.matchAll(/not confirmed by ([\w-]+)/g)].map(([, name]) => name)]).toEqual([
+        1,
+        expect.arrayContaining([secondary.name]),
+      ]);
+      expect(out).not.toContain(primary.name);
+      await expect.poll(() => readAll(clients), WAIT).toEqual(['Unauthorized', 'Unauthorized']);
+      await db.ready();
+    },
+  );
+
   test('reset-password says that connections remain, and its offer ends them, also while the database is paused', async () => {
     const clients = await connectAll(await declare('old'));
     const { err } = await stack.belay(['reset-password', 'shop-old']);
