@@ -44,6 +44,7 @@ const ARGUMENTS: Record<string, string> = {
   'restore undo --plan': 'earlier',
   'restore recover --print': 'shop -f - --from-namespace a -n b',
   'host drain --plan': 'db1',
+  'lock-out --plan': '--user app --user databaseAdmin',
 };
 
 /** These connect to another deployment, so only their request is checked here. */

@@ -140,6 +140,11 @@ const REASONS: Record<string, string> = {
     'inspectSource.saveSecrets',
   ),
   ...each(
+    'a lock-out only replaces passwords, and returns none',
+    'lockOut.namespace',
+    'lockOut.replaceSecrets',
+  ),
+  ...each(
     'it needs an admin of the whole installation',
     'createApiKey.namespaces',
     'createToken.namespaces',

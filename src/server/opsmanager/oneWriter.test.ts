@@ -132,6 +132,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
     'createBackup importBackups createRestoreDrill archiveLatestWrites chooseRestoreTarget',
   "the status of the object's resource":
     'cancelBackup deleteBackup deleteRestore deleteRestoreDrill cancelOperation deleteOperation',
+  'status.warnings of the MongoDB': 'lockOut',
   'refused while it is used, and otherwise published again from its resource': 'deleteBackupStorage',
   'status.health, and the message of a rollout that waits for the lock': `
     createMaintenance refreshMaintenance completeMaintenance extendMaintenance withdrawMaintenance progressMaintenance
@@ -223,6 +224,14 @@ test("a user that Belay's API created is shown, and the project's own objects ar
   const others = async () => (await shown()).otherObjects;
   await expect.poll(others).toContainEqual(expect.objectContaining({ summary: 'report@admin' }));
   expect((await others()).filter(({ name }: Document) => ['job', names['USER']].includes(name))).toEqual([]);
+});
+
+test("a lock-out disables the project's user, and is shown as a warning", async () => {
+  const { users } = await rest('POST', '/lock-outs', { namespace: 'shop', users: ['USER'] });
+  expect(users).toMatchObject([{ method: 'Disable', advice: expect.stringContaining(USERS) }]);
+  await expect
+    .poll(async () => (await shown()).warnings.join(), { timeout: 20_000 })
+    .toContain('is locked out');
 });
 
 test('a reported risk is a warning, and outlasts a change of the config', async () => {

@@ -118,8 +118,8 @@ function problemOf(user: UserObject, state: State): UserPhase | null {
 /** Warnings for the database's status, one for each MongoDBUser with a problem. */
 export const userWarnings = (users: readonly UserObject[], state: State): readonly string[] =>
   users.flatMap((user) => {
-    const problem = problemOf(user, state);
-    return problem === null ? [] : [`MongoDBUser ${user.desired.name} is not ready: ${problem.message}`];
+    const message = problemOf(user, state)?.message ?? (user.desired.lockedOut && LOCKED_OUT);
+    return message === undefined ? [] : [`MongoDBUser ${user.desired.name} is not ready: ${message}`];
   });
 
 export function userPhaseStatus({ metadata }: StoredObject, { phase, reason, message }: UserPhase): Loose {
