@@ -3,7 +3,7 @@ import { waitingPeriod } from '../../../../base/periods.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { SnapshotReason } from '../../../../model/kinds/prediction.ts';
 
-export const MAX_AGE: Millis = 7 * DAY;
+const MAX_AGE: Millis = 7 * DAY;
 /** A snapshot's data can be a little older than the night in which it was taken. */
 const AGE_TOLERANCE: Millis = HOUR;
 /** Saving less time than this is never worth a snapshot. */

@@ -16,8 +16,8 @@ import { backedUpSets } from '../backup/state.ts';
 import type { DesiredBackup } from '../backup/types.ts';
 import { measurementsOn, snapshotsOn, windowOn } from './measurements.ts';
 import { canMeet, shortestRestore, usualInterval } from './nextSnapshot.ts';
-import { canProve, oplogOf, outdatedAgent, snapshotFacts } from './nights.ts';
 import { MONTH, type Policy, predict } from './predict.ts';
+import { canProve, oplogOf, outdatedAgent, snapshotFacts } from './snapshotFacts.ts';
 
 /** A limit gets its warning when a prediction reaches this share of it, because predictions can be off by that much. */
 const WARNING_SHARE = 0.5;
