@@ -21,7 +21,7 @@ interface Cost {
   readonly cpu: Millis;
 }
 
-async function replace(database: Database, method: 'Snapshot' | 'Logical'): Promise<Cost> {
+export async function replace(database: Database, method: 'Snapshot' | 'Logical'): Promise<Cost> {
   await database.change({ initialSync: method });
   const old = await database.member({ state: 'PRIMARY' });
   await database.commandOn(old, { fsync: 1 });

@@ -62,7 +62,7 @@ export class Days {
   }
 
   /** Skips to the next night, and waits for its snapshot or for the proof in its place. */
-  async passNight(db: Database, justBefore = (): void => {}): Promise<'snapshot' | 'proof'> {
+  async passNight(db: Database): Promise<'snapshot' | 'proof'> {
     const backups = new Backups(db);
     const { schedules } = await backups.untilSummary(({ schedules }) => schedules.length > 0);
     const night = Date.parse(schedules.find(({ name }) => name === DAILY_SCHEDULE)?.next ?? '');
@@ -70,7 +70,6 @@ export class Days {
     await backups.untilSummary(
       ({ archive }) => Date.parse(archive?.savedUntil ?? '') >= night - BEFORE_NIGHT,
     );
-    justBefore();
     await this.#skipTo(night);
     // The planner's timers do not follow the jump, so a change of the object wakes it.
     const body = {

@@ -47,7 +47,7 @@ test('a quiet database expects its next snapshot within a week, and does not gue
   expect(next).toMatchObject({ storage: 'disk', reason: 'Age' });
   expect((Date.parse(next?.at ?? '') - days.now) / DAY).toBeGreaterThan(5.9);
   const text = await describeDatabase();
-  expect(text).toMatch(/Next snapshot \S+ on disk, because the last one would be older than a week/);
+  expect(text).toMatch(/Next backup \S+ on disk, because the last one would be older than a week/);
   expect(text).toContain('each month not known yet');
 });
 
@@ -74,18 +74,17 @@ test('six nights prove the oplog until then, and the week ends with a snapshot',
 test('a damaged segment from an earlier day is found in the next night, and a snapshot follows at once', async () => {
   const { lastSuccessful } = await summary();
   expect(await days.passNight(db)).toBe('proof');
-  const time = (await addOrders()) - SECOND;
+  const time = await addOrders();
   expect(await days.passNight(db)).toBe('proof');
-  const damage = (): void => {
-    for (const path of globSync(`${days.stack.dir}/backups/**/oplog/*/*/*.zst.age`)) {
-      const [start = 0, end = 0] = [...path.matchAll(/_(\d{10})\./g)].map(
-        ([, seconds]) => Number(seconds) * SECOND,
-      );
-      const bytes = start < time && time <= end ? readFileSync(path) : null;
-      if (bytes !== null) writeFileSync(path, bytes.fill(0, bytes.length - 8));
-    }
-  };
-  expect(await days.passNight(db, damage)).toBe('snapshot');
+  const day = formatMoment(time).replace(/\D/g, '').slice(0, 8);
+  const segments = (): readonly string[] =>
+    globSync(`${days.stack.dir}/backups/**/oplog/*/${day}*/*.zst.age`);
+  // A merge would find and repair the damage before the night.
+  await days.stack.until(() => segments().length === 1, "the merge of that day's segments");
+  const [segment = ''] = segments();
+  const bytes = readFileSync(segment);
+  writeFileSync(segment, bytes.fill(0, bytes.length - 8));
+  expect(await days.passNight(db)).toBe('snapshot');
   expect((await summary()).lastSuccessful?.name).not.toBe(lastSuccessful?.name);
   // The member still has the entries, so it uploads them again.
   await backups.until(lastSuccessful?.name ?? '', ({ proof }) => proof?.state === 'Proven');

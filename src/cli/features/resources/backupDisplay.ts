@@ -286,7 +286,7 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
     ['Proven until', last?.provenUntil && ago(last.provenUntil, now)],
     ['Backing up', backup.running],
     ...repeated(
-      'Next snapshot',
+      'Next backup',
       nextSnapshots.map(({ storage, at, message }) => `${moment(at)} on ${storage}, because ${message}`),
     ),
     ...declared.map(

@@ -42,6 +42,13 @@ test('the next snapshot is like the recent ones at the current size, and not lik
   expect(predict({ ...MEASURED, snapshots }, DAILY)?.snapshotMillis).toBe(20 * MINUTE);
 });
 
+test('snapshots of a very different size do not count for the next one', () => {
+  const millisAfter = (...snapshots: Measurements['snapshots']) =>
+    predict({ ...MEASURED, snapshots }, DAILY)?.snapshotMillis;
+  expect(millisAfter(snapshot(1, 0.001), snapshot(1, 0.001), snapshot(10))).toBe(10 * MINUTE);
+  expect(millisAfter(snapshot(10), snapshot(1, 0.001))).toBe(MINUTE);
+});
+
 test('a restore like that of the last drill takes as long, and a later time takes longer', () => {
   const drill = { millis: 2 * HOUR, restoredBytes: 100 * GB, replay: { ...writesOf(4)[0]!, millis: HOUR } };
   const prediction = predict({ ...MEASURED, drill }, DAILY)!;

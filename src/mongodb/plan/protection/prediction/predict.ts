@@ -8,6 +8,8 @@ import { timeText } from '../backup/catalog/restorePoints.ts';
 const NIGHTS = 30;
 export const MONTH: Millis = NIGHTS * DAY;
 const RECENT_SNAPSHOTS = 3;
+/** A snapshot's figures are not scaled by more than this if another will do, because a small one has mostly fixed costs. */
+const LARGEST_SCALE = 4;
 
 /** The following figures shape the estimate of a restore, and a drill then sets its scale. */
 const RESTORE_OVERHEAD: Millis = 10 * SECOND;
@@ -93,8 +95,13 @@ function atCurrentSize<T extends MeasuredSnapshot>(
   figureOf: (snapshot: T) => number,
 ): number {
   const size = snapshots.at(-1)?.restoredBytes ?? 0;
+  const alike = among.filter(
+    ({ restoredBytes }) => Math.max(size, restoredBytes) <= LARGEST_SCALE * Math.min(size, restoredBytes),
+  );
   return median(
-    among.slice(-RECENT_SNAPSHOTS).map((each) => (figureOf(each) * size) / Math.max(1, each.restoredBytes)),
+    (alike.length > 0 ? alike : among)
+      .slice(-RECENT_SNAPSHOTS)
+      .map((each) => (figureOf(each) * size) / Math.max(1, each.restoredBytes)),
   );
 }
 
