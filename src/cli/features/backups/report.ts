@@ -1,7 +1,7 @@
 /** `belay backup report`. */
 
 import type { BackupReport } from '../../../api/backupReport.ts';
-import { formatDuration, type Millis, SECOND } from '../../../base/units.ts';
+import { formatDuration, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { listAll } from '../../core/connection/client.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
 import type { Options } from '../../core/options.ts';
@@ -21,7 +21,7 @@ function textOf({ database, periods, tests }: BackupReport): string {
     reason,
   ]);
   const testRows = tests.map(({ at, kind, result, backup = '-', storage = '-', recoveryMillis, message }) => [
-    at,
+    formatMoment(Date.parse(at)),
     kind.toLowerCase(),
     result,
     backup,
