@@ -39,8 +39,8 @@ RUN export BELAY_INSTALL_SOURCES="$PBM_SOURCE" HOME=/tmp GOPATH=/tmp/go && mkdir
     done && chmod -R a+rX /opt/pbm-cache && rm -rf /tmp/pbm /tmp/go /tmp/.cache
 
 FROM installer AS restic
-RUN directory=$(BELAY_RESTIC_DIR=/tmp/restic BELAY_INSTALL_SOURCES=conda HOME=/tmp node /opt/installer/main.mjs restic) \
- && install -D -m 755 -t /opt/restic "$directory/restic" && rm -rf /tmp/restic
+RUN directory=$(BELAY_RESTIC_DIR=/tmp/restic BELAY_INSTALL_SOURCES=go HOME=/tmp GOPATH=/tmp/go node /opt/installer/main.mjs restic) \
+ && install -D -m 755 -t /opt/restic "$directory/restic" && rm -rf /tmp/restic /tmp/go /tmp/.cache
 
 FROM installer AS rclone
 RUN directory=$(BELAY_RCLONE_DIR=/tmp/rclone BELAY_INSTALL_SOURCES=conda HOME=/tmp node /opt/installer/main.mjs rclone) \

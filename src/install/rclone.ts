@@ -6,7 +6,7 @@ import { GO_ARCH, Tool } from './tool.ts';
 export const RCLONE: Tool = new Tool({
   name: 'rclone',
   pinned: '1.73.3',
-  oldest: '1.73.0',
+  others: { oldest: '1.73.0' },
   cacheVariable: 'BELAY_RCLONE_DIR',
   releases: 'https://github.com/rclone/rclone/releases/download',
   goPackage: 'github.com/rclone/rclone',

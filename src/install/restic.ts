@@ -5,9 +5,9 @@ export type ResticBuild = ToolBuild;
 
 export const RESTIC: Tool = new Tool({
   name: 'restic',
-  pinned: '0.18.1',
-  // The first release that reports every error as JSON.
-  oldest: '0.18.0',
+  pinned: '0.20.0',
+  // The spool, the guard and the time limits depend on behavior that restic does not document.
+  others: { tested: ['0.18.1'] },
   cacheVariable: 'BELAY_RESTIC_DIR',
   releases: 'https://github.com/restic/restic/releases/download',
   goPackage: 'github.com/restic/restic/cmd/restic',

@@ -73,9 +73,10 @@ export interface ToolBuild {
 
 interface Definition {
   readonly name: string;
-  /** The tested release. */
+  /** The release that Belay prefers. */
   readonly pinned: string;
-  readonly oldest: string;
+  /** The other releases that it accepts: all from the oldest on, or only these. */
+  readonly others: { readonly oldest: string } | { readonly tested: readonly string[] };
   readonly cacheVariable: string;
   readonly releases: string;
   readonly goPackage: string;
@@ -91,14 +92,22 @@ export class Tool implements Program<ToolBuild> {
   readonly #definition: Definition;
 
   constructor(definition: Definition) {
-    const { name, oldest } = definition;
+    const { name, pinned, others } = definition;
+    const accepted =
+      'oldest' in others
+        ? `${others.oldest} or later`
+        : `${[pinned, ...others.tested].join(' or ')}, and no other release,`;
     this.name = name;
-    this.fix = `put ${name} ${oldest} or later on PATH, or run belay install ${name} --archive FILE`;
+    this.fix = `put ${name} ${accepted} on PATH, or run belay install ${name} --archive FILE`;
     this.#definition = definition;
   }
 
-  readonly supports = (version: string): boolean =>
-    /^\d+\.\d+\.\d+$/.test(version) && compareVersions(version, this.#definition.oldest) >= 0;
+  readonly supports = (version: string): boolean => {
+    const { pinned, others } = this.#definition;
+    return 'oldest' in others
+      ? /^\d+\.\d+\.\d+$/.test(version) && compareVersions(version, others.oldest) >= 0
+      : version === pinned || others.tested.includes(version);
+  };
 
   readonly verify = async (directory: string, version: string): Promise<void> => {
     const build = await this.inspect(directory);

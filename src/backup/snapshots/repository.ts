@@ -116,7 +116,7 @@ export async function repeatIfLocked<T>(
   }
 }
 
-/** Null if the repository is intact; otherwise the packs whose content has changed. */
+/** Null if the repository is intact; otherwise the packs whose content has changed, and some that are missing. */
 async function check(restic: Restic, readData: boolean, run: ResticRun): Promise<readonly string[] | null> {
   const summaries: ResticMessage[] = [];
   const args = ['check', '--no-lock', ...(readData ? ['--read-data'] : [])];
@@ -124,8 +124,10 @@ async function check(restic: Restic, readData: boolean, run: ResticRun): Promise
     await runRestic(restic, args, { ...run, onMessage: (message) => summaries.push(message) });
     return null;
   } catch (error) {
-    const summary = summaries.at(-1);
-    if (!hasFailed(error, 'failed') || !summary?.['num_errors']) throw error;
+    if (!hasFailed(error, 'failed')) throw error;
+    const summary = summaries.at(-1) ?? {};
+    // restic 0.20 does not count a damaged snapshot file.
+    if (!summary['num_errors'] && !error.message.endsWith('repository contains errors')) throw error;
     return (summary['broken_packs'] as readonly string[] | null) ?? [];
   }
 }
