@@ -113,7 +113,7 @@ class Trial {
         .until(
           backup,
           ({ message = '', finishedAt }) =>
-            finishedAt !== undefined || message.includes('uploading the spool'),
+            finishedAt !== undefined || /uploading the (copy|spool)/.test(message),
         )
         .then(() => (this.#bucket.rate = Number.POSITIVE_INFINITY));
       [hold] = await Promise.all([this.#untilFinished(backup), freeLink, meanwhile()]);

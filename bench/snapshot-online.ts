@@ -11,7 +11,7 @@ import { Database } from '../test/support/database.ts';
 import { dataDirectoryOf } from '../test/support/hosts.ts';
 import { PBM_SCHEDULES } from '../test/support/pbmSchedules.ts';
 import { startWithPassword } from '../test/support/snapshotRestores.ts';
-import { CLONE_PASS, suspendRestic } from '../test/support/snapshots.ts';
+import { suspendHold } from '../test/support/snapshots.ts';
 import { kill } from '../test/support/stack.ts';
 import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, cpuMillisWithChildren, load, median, quantile, sleep } from './lib.ts';
@@ -121,14 +121,14 @@ class Trial {
     await this.#database.ready();
     const path = dataDirectoryOf(stack.mongods()[0] ?? 0);
     await this.#backups.request('paused', { type: 'snapshot' });
-    const restic = await suspendRestic(stack, CLONE_PASS);
+    const pass = await suspendHold(stack);
     const before = await usedBytes(path);
     for (let done = 0; done < UPDATES_BEFORE_CRASH; done += BATCH)
       await this.#orders.bulkWrite(Array.from({ length: BATCH }, () => ({ updateOne: this.#update() })));
     const after = await usedBytes(path);
     const paused = await this.#crash();
     await this.#backups.cancel('paused');
-    kill(restic, 'SIGCONT');
+    kill(pass, 'SIGCONT');
     await this.#backups.finished('paused');
     note(JSON.stringify({ before, after, usual, paused }));
     const updates = `${UPDATES_BEFORE_CRASH} updates in a pause`;

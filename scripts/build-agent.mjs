@@ -6,6 +6,7 @@ await build({
     main: 'src/cli/features/daemons/containerAgent.ts',
     communityWorker: 'src/install/communityWorker.ts',
     fileWorker: 'src/backup/storage/fileWorker.ts',
+    copyFiles: 'src/agent/features/backup/snapshots/copyFiles.ts',
     unlockGuard: 'src/agent/features/backup/snapshots/unlockGuard.ts',
   },
   platform: 'node',

@@ -18,6 +18,7 @@ await build({
     main: 'src/cli/main.ts',
     communityWorker: 'src/install/communityWorker.ts',
     fileWorker: 'src/backup/storage/fileWorker.ts',
+    copyFiles: 'src/agent/features/backup/snapshots/copyFiles.ts',
     unlockGuard: 'src/agent/features/backup/snapshots/unlockGuard.ts',
     yamlBody: 'src/server/http/yamlBody.ts',
     readiness: 'src/agent/readiness.ts',

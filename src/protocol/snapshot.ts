@@ -63,7 +63,9 @@ export const spoolRoom = ({ totalBytes, freeBytes }: CloneVolume, growth: Bytes)
 /** What the copy took. The hold is the lock of two passes or of a reflink clone, or the pause of checkpoints. */
 const measureFields = {
   holdMillis: number.exactOptional(),
-  /** The passes before the hold. */
+  /** The size of the local copy that restic has read after the hold. Such a snapshot has no rounds and no spool. */
+  copyBytes: number.exactOptional(),
+  /** The uploads before the hold. */
   rounds: number.exactOptional(),
   /** What restic wrote during the hold. */
   spoolBytes: number.exactOptional(),
@@ -253,7 +255,7 @@ export const clusterSnapshotJobs = {
 export type ClusterSnapshotJob = UnionOf<typeof clusterSnapshotJobs>;
 
 export const snapshotProgress = object({
-  /** `awaitingLock` ends with the command `allowSnapshotLock`. The member is under `fsyncLock` only during `locked`, and a clone is read or a spool uploaded during `confirming`. */
+  /** `awaitingLock` ends with the command `allowSnapshotLock`. The member is under `fsyncLock` only during `locked`, and a clone, a copy or a spool is uploaded during `confirming`. */
   stage: z.enum(['copying', 'awaitingLock', 'locked', 'confirming']),
   /** A snapshot that gives up its clone continues with two passes, and asks for another lock. */
   method: z.enum(['reflink', 'online', 'twoPass']).exactOptional(),

@@ -98,7 +98,7 @@ function killAll(): void {
 
 const leftovers = (): readonly string[] =>
   fs.globSync([
-    `${AGENT}/{trash/*,storage-tests.json,services/*/pbm/fsync-lock,volumes/*/recovery/*,volumes/*/snapshot-clone}`,
+    `${AGENT}/{trash/*,storage-tests.json,services/*/pbm/fsync-lock,volumes/*/recovery/*,volumes/*/snapshot-clone,volumes/*/snapshot-copy}`,
     `${BACKUPS}/{.belay-check-*,**/*.tmp,**/restic/locks/*}`,
     `${TMP}/belay-{check,rclone}-*`,
   ]);
@@ -156,7 +156,7 @@ export const MOMENTS = {
   async snapshot() {
     await request('Backup', { type: 'snapshot' });
     const isLocked = () => expect(fs.globSync(`${AGENT}/services/*/pbm/fsync-lock`)).not.toEqual([]);
-    await (rng.chance(0.5) ? untilRunning(/restic .* backup /) : eventually(isLocked, 100));
+    await (rng.chance(0.5) ? untilRunning(/restic .* backup /) : eventually(isLocked, 5));
     await sleep(rng.below(1_000));
   },
   async proof() {

@@ -65,6 +65,12 @@ export class MemberDisk {
     writeFileSync(`${this.#cgroup}/blkio.throttle.write_iops_device`, `${this.#device} ${writesPerSecond}`);
   }
 
+  /** Limits the bytes that are read in a second, and those that processes flush. The kernel's own writeback has no limit. Zero lifts it. */
+  limitRate(bytesPerSecond: Bytes): void {
+    for (const kind of ['read', 'write'])
+      writeFileSync(`${this.#cgroup}/blkio.throttle.${kind}_bps_device`, `${this.#device} ${bytesPerSecond}`);
+  }
+
   async heal(): Promise<void> {
     this.slow(0);
     if (this.#isFrozen) await this.#fsfreeze('--unfreeze');

@@ -40,41 +40,22 @@ function belongsTo(stack: Stack | string, pid: number): boolean {
   }
 }
 
+const processes = (): readonly number[] => readdirSync('/proc').map(Number).filter(Number.isInteger);
+
 /** The restic processes of a stack, or with a text in their environment, that have an argument that begins with this text. */
 export const resticProcesses = (stack: Stack | string, argument = ''): readonly number[] =>
-  readdirSync('/proc')
-    .map(Number)
-    .filter((pid) => {
-      const [program = '', ...args] = Number.isInteger(pid) ? commandOf(pid) : [];
-      const isOtherPass =
-        argument === LOCKED_PASS && args.some((arg) => /^(--tag=first-pass|\.\/)/.test(arg));
-      return (
-        program.endsWith('/restic') &&
-        args.some((arg) => arg.startsWith(argument)) &&
-        !isOtherPass &&
-        belongsTo(stack, pid)
-      );
-    });
+  processes().filter((pid) => {
+    const [program = '', ...args] = commandOf(pid);
+    return (
+      program.endsWith('/restic') && args.some((arg) => arg.startsWith(argument)) && belongsTo(stack, pid)
+    );
+  });
 
-/** The spools of snapshots on a stack's hosts. */
+/** The spools and local copies of snapshots on a stack's hosts. */
 export const spools = (stack: Stack): readonly string[] =>
-  globSync(`${stack.dir}/agent-*/volumes/*/snapshot-spool`);
+  globSync(`${stack.dir}/agent-*/volumes/*/snapshot-{spool,copy}`);
 
-/** The spool of a restic process that reads the files during a hold. */
-function spoolOf(pid: number, argument: string): string | undefined {
-  const args = commandOf(pid);
-  const isHeld = argument === LOCKED_PASS || (argument === CLONE_PASS && args.includes('--ignore-ctime'));
-  const data = args
-    .slice(1)
-    .find((arg) => /^\.?\//.test(arg))
-    ?.replace(/^\./, '');
-  return isHeld && data !== undefined ? `${dirname(data)}/snapshot-spool` : undefined;
-}
-
-/**
- * Suspends the next such process once `ready` holds, and returns its id. restic needs half a second to derive its key. A pass that
- * needs a hold is suspended while it waits for the hold, and is returned once the hold has begun.
- */
+/** Suspends the next such process once `ready` holds, and returns its id. restic needs half a second to derive its key. */
 export async function suspendRestic(
   stack: Stack,
   argument: string,
@@ -85,21 +66,53 @@ export async function suspendRestic(
   for (; Date.now() < deadline; await sleep(20)) {
     const [pid] = resticProcesses(owner, argument);
     if (pid === undefined) continue;
-    const spool = spoolOf(pid, argument);
-    const runs = (): boolean => commandOf(pid).length > 1;
-    while (runs() && !(ready() && (spool === undefined || existsSync(spool)))) await sleep(2);
-    if (spool !== undefined && !runs()) continue;
+    while (commandOf(pid).length > 1 && !ready()) await sleep(2);
     kill(pid, 'SIGSTOP');
-    while (spool !== undefined && runs() && !existsSync(`${spool}/packs`)) await sleep(20);
     return pid;
   }
   throw new Error(`restic did not run with ${argument}`);
 }
 
-/** The pass under fsyncLock. It has a parent, and is neither a round nor the pass over a clone. */
-export const LOCKED_PASS = '--parent=';
+interface HeldPass {
+  readonly pid: number;
+  /** The directory of the member's volume. */
+  readonly volume: string;
+  /** Below it, the files that exist once the process waits for the hold, and once the hold has begun. */
+  readonly marks: readonly [string, string];
+}
 
-/** Only a clone is given as a relative path. */
+/** The process that reads a member's files during the hold: the second pass of a local copy, or restic with a spool. */
+function heldPassOf(pid: number): HeldPass | [] {
+  const args = commandOf(pid);
+  if (args.at(-3)?.includes('/copyFiles.') && args.at(-2) === 'second')
+    return { pid, volume: dirname(args.at(-1)!), marks: ['.', 'snapshot-copy/second.json'] };
+  const data = args.includes('--verbose=2') && args.slice(1).find((arg) => /^\.?\//.test(arg));
+  return data
+    ? { pid, volume: dirname(data.replace(/^\./, '')), marks: ['snapshot-spool', 'snapshot-spool/packs'] }
+    : [];
+}
+
+/** Suspends that process of the next snapshot while it waits for the hold, and returns its id once the hold has begun. */
+export async function suspendHold(stack: Stack, volumes: readonly string[] = [stack.dir]): Promise<number> {
+  const deadline = Date.now() + stack.patience;
+  for (; Date.now() < deadline; await sleep(10)) {
+    const pass = processes()
+      .flatMap(heldPassOf)
+      .find(({ volume }) => volumes.some((prefix) => volume.startsWith(prefix)));
+    if (pass === undefined) continue;
+    const { pid, volume, marks } = pass;
+    const reaches = async (mark: string): Promise<boolean> => {
+      while (commandOf(pid).length > 1 && !existsSync(`${volume}/${mark}`)) await sleep(5);
+      return commandOf(pid).length > 1;
+    };
+    if (!(await reaches(marks[0]))) continue;
+    kill(pid, 'SIGSTOP');
+    if (await reaches(marks[1])) return pid;
+  }
+  throw new Error('no snapshot held its member');
+}
+
+/** Only a clone or a local copy is given as a relative path. */
 export const CLONE_PASS = './';
 
 export const lockedMembers = async (

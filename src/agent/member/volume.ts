@@ -6,18 +6,19 @@ import type { Millis } from '../../base/units.ts';
 import type { VolumeFacts } from '../../protocol/facts.ts';
 import { type DataUsage, dataUsage, readSpace, type Space, steadySpace } from '../core/host/space.ts';
 import { COUNT_EVERY, USED_STEP } from '../core/limits.ts';
+import { copyDirectory } from '../features/backup/snapshots/localCopy.ts';
 import { supportsReflinks } from '../features/backup/snapshots/reflinks.ts';
-import { spooledBytes } from '../features/backup/snapshots/spool.ts';
+import { bytesBelow } from '../features/backup/snapshots/scratch.ts';
+import { spoolDirectory } from '../features/backup/snapshots/spool.ts';
 import type { MemberContext } from './context.ts';
 
 const MAX_PARTS = 5;
 
-/** The volume's space, with the spool counted as free. The spool gives way to mongod, so it must not cause an expansion of the volume. */
-function spaceWithoutSpool(dataPath: string): Space | null {
+/** The volume's space, with a snapshot's spool or copy counted as free. They give way to mongod, so they must not cause an expansion of the volume. */
+function spaceForMember(dataPath: string): Space | null {
   const space = readSpace(dataPath);
-  return (
-    space && { ...space, freeBytes: Math.min(space.totalBytes, space.freeBytes + spooledBytes(dataPath)) }
-  );
+  const borrowed = bytesBelow(spoolDirectory(dataPath)) + bytesBelow(copyDirectory(dataPath));
+  return space && { ...space, freeBytes: Math.min(space.totalBytes, space.freeBytes + borrowed) };
 }
 
 export class MemberVolume {
@@ -37,10 +38,7 @@ export class MemberVolume {
   refresh(): void {
     const { inventory, service, changed } = this.#context;
     const id = service()?.volumeId;
-    const space = steadySpace(
-      this.facts,
-      id === undefined ? null : spaceWithoutSpool(inventory.dataPath(id)),
-    );
+    const space = steadySpace(this.facts, id === undefined ? null : spaceForMember(inventory.dataPath(id)));
     const used = id === undefined ? {} : this.#usageFacts(inventory.dataPath(id));
     const reflinks = this.#reflinks === null ? {} : { reflinks: this.#reflinks };
     const facts =

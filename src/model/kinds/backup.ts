@@ -42,7 +42,7 @@ const snapshotFields = {
     .enum(['reflink', 'twoPass', 'online'])
     .optional()
     .describe(
-      'reflink: the member was locked only while its files were cloned. twoPass: it was locked while restic read the changed files. online: it was locked briefly, and took no checkpoints while restic read its files.',
+      'reflink: the member was locked only while its files were cloned. twoPass: it was locked while the changed files were read. online: it was locked briefly, and took no checkpoints while its files were read.',
     ),
   methodReason: z.string().optional().describe('Why the method is twoPass.'),
   stalledWrites: z
@@ -53,6 +53,12 @@ const snapshotFields = {
     .number()
     .optional()
     .describe('Time for which the member was locked or took no checkpoints, in milliseconds.'),
+  copyBytes: z
+    .number()
+    .optional()
+    .describe(
+      "Size of the copy on the member's volume that was uploaded after that hold. Absent if the snapshot made none.",
+    ),
   rounds: z.number().optional().describe('Number of times that the files were uploaded before that hold.'),
   spoolBytes: z
     .number()

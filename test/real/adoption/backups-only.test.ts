@@ -9,7 +9,7 @@ import { user } from '../../support/documents.ts';
 import { BackedUpSet, MONITOR_ID } from '../../support/external/backupsOnly.ts';
 import { fillShop, rehearsalStatus } from '../../support/rehearsals.ts';
 import { contents, ONE_MEMBER } from '../../support/restores.ts';
-import { LOCKED_PASS, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
+import { SNAPSHOT, suspendHold } from '../../support/snapshots.ts';
 import { kill } from '../../support/stack.ts';
 
 let orders: BackedUpSet;
@@ -55,14 +55,14 @@ test('an idle replica set can be restored to the present, and differs only by th
 
 test('while a snapshot locks the member, majority writes succeed and are archived', async () => {
   await orders.backups.request('slow', SNAPSHOT);
-  const restic = await suspendRestic(orders.stack, LOCKED_PASS);
+  const pass = await suspendHold(orders.stack);
   try {
     await orders.mark(2);
     const written = Date.now();
     await orders.backups.untilSummary(({ restorable }) => Date.parse(restorable.at(-1)?.to ?? '') > written);
     expect(await orders.members({ fsyncLocked: true })).toHaveLength(1);
   } finally {
-    kill(restic, 'SIGCONT');
+    kill(pass, 'SIGCONT');
   }
   expect(await orders.backups.finished('slow')).toMatchObject({ state: 'Succeeded' });
 });

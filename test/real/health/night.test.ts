@@ -16,7 +16,7 @@ import { type Mailpit, startMailpit } from '../../support/mailpit.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { resticEnvironment } from '../../support/restic.ts';
 import { restore } from '../../support/restores.ts';
-import { applyPassword, ENCRYPTION, LOCKED_PASS, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
+import { applyPassword, ENCRYPTION, SNAPSHOT, suspendHold } from '../../support/snapshots.ts';
 import { kill, Stack } from '../../support/stack.ts';
 
 const SERVER = { args: ['--incident-quiet-period', '45s'] };
@@ -119,9 +119,9 @@ async function restoreAndFailBackup(): Promise<() => void> {
   await backups.take('late', SNAPSHOT);
   expect(await incidents({ database: ledger.name })).toEqual([]);
   await backups.request('nightly', SNAPSHOT);
-  kill(await suspendRestic(stack, LOCKED_PASS));
+  kill(await suspendHold(stack));
   expect(await backups.finished('nightly')).toMatchObject({ state: 'Failed' });
-  return begin(ledger, /backup nightly: .*restic/);
+  return begin(ledger, /backup nightly: .*killed/);
 }
 
 async function restartAndElectTwice(): Promise<void> {

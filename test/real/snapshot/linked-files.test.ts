@@ -3,8 +3,9 @@
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { partsOf } from '../../../src/agent/core/host/dataTree.ts';
+import { usesLocalCopy } from '../../../src/agent/features/backup/snapshots/staging.ts';
 import { proveSnapshot } from '../../../src/agent/features/snapshotRestore/proof/job.ts';
 import { inspect, restoreFiles } from '../../../src/agent/features/snapshotRestore/snapshotFiles.ts';
 import { withMongod } from '../../../src/agent/jobs/scratchMongod.ts';
@@ -20,6 +21,9 @@ import { recoveryContext } from '../../support/snapshotSource.ts';
 import { canMountXfs, XfsDisk } from '../../support/xfs.ts';
 
 /** The member with a directory for each database, and one for its indexes. */
+// restic reads the member's own files only on a volume without room for a copy.
+vi.mock('../../../src/agent/features/backup/snapshots/staging.ts', { spy: true });
+
 const MEMBER = 1;
 const TWO_PASSES = { online: undefined };
 const password = secret('password');
@@ -57,6 +61,12 @@ async function whileStopped(change: () => unknown): Promise<void> {
 }
 
 async function expectBothMethods(): Promise<void> {
+  await takeWithBothMethods();
+  vi.mocked(usesLocalCopy).mockReturnValue(false);
+  await takeWithBothMethods().finally(() => vi.mocked(usesLocalCopy).mockReset());
+}
+
+async function takeWithBothMethods(): Promise<void> {
   const online = await db.take(MEMBER);
   expect([online.snapshot.online, online.rejections]).toEqual([true, []]);
   await db.expectExact(online);

@@ -14,11 +14,11 @@ import {
   checkRepository,
   ENCRYPTION,
   fillOplog,
-  LOCKED_PASS,
   lockedMembers,
   ownRestic,
   SNAPSHOT,
   shrinkOplogs,
+  suspendHold,
   suspendRestic,
 } from '../../support/snapshots.ts';
 import { kill, LONG, Stack } from '../../support/stack.ts';
@@ -80,45 +80,44 @@ test('a snapshot needs a password, and on a single member the permission to inte
   folder = good.destination ?? '';
 });
 
-const FAULTS: Readonly<
-  Record<string, readonly [RegExp, (restic: number, name: string) => Promise<unknown>]>
-> = {
-  'restic-killed': [/^Failed restic backup: killed by SIGKILL/, async (restic) => kill(restic)],
-  cancelled: [/^Cancelled/, (_, name) => backups.cancel(name)],
-  'agent-killed': [
-    /^Failed the agent restarted/,
-    async (restic) => {
-      await stopAgent('SIGKILL');
-      kill(restic);
-      await stack.startAgent('local');
-    },
-  ],
-  'agent-stopped': [
-    /^Failed the agent restarted/,
-    async (restic) => {
-      await stopAgent('SIGTERM');
-      expect(await lockedMembers(database)).toBe(0);
-      kill(restic, 'SIGCONT');
-      await stack.startAgent('local');
-    },
-  ],
-  'member-killed': [/^Failed given up/, async () => database.crash(await database.member({}))],
-  'unlocked-by-hand': [
-    /^Failed given up/,
-    async (restic) => {
-      await database.command({ fsyncUnlock: 1 });
-      kill(restic, 'SIGCONT');
-    },
-  ],
-};
+const FAULTS: Readonly<Record<string, readonly [RegExp, (pass: number, name: string) => Promise<unknown>]>> =
+  {
+    'copy-killed': [/^Failed .*: killed by SIGKILL/, async (pass) => kill(pass)],
+    cancelled: [/^Cancelled/, (_, name) => backups.cancel(name)],
+    'agent-killed': [
+      /^Failed the agent restarted/,
+      async (pass) => {
+        await stopAgent('SIGKILL');
+        kill(pass);
+        await stack.startAgent('local');
+      },
+    ],
+    'agent-stopped': [
+      /^Failed the agent restarted/,
+      async (pass) => {
+        await stopAgent('SIGTERM');
+        expect(await lockedMembers(database)).toBe(0);
+        kill(pass, 'SIGCONT');
+        await stack.startAgent('local');
+      },
+    ],
+    'member-killed': [/^Failed given up/, async () => database.crash(await database.member({}))],
+    'unlocked-by-hand': [
+      /^Failed given up/,
+      async (pass) => {
+        await database.command({ fsyncUnlock: 1 });
+        kill(pass, 'SIGCONT');
+      },
+    ],
+  };
 
 test.each(Object.entries(FAULTS))(
   '%s under fsyncLock: no lock and no snapshot remain',
   async (name, [result, fault]) => {
     await backups.request(name, SNAPSHOT);
-    const restic = await suspendRestic(stack, LOCKED_PASS);
+    const pass = await suspendHold(stack);
     expect(await lockedMembers(database)).toBe(1);
-    await fault(restic, name);
+    await fault(pass, name);
     const { state, message } = await backups.finished(name);
     expect(`${state} ${message}`).toMatch(result);
     expect(await lockedMembers(database)).toBe(0);
@@ -142,7 +141,7 @@ test("a user's own fsyncLock is left alone", async () => {
 });
 
 test.each([
-  ['restic', 'restic-killed'],
+  ['restic', 'copy-killed'],
   ['the agent', 'agent-killed'],
 ])('killing %s during a prune leaves a stale lock, which is removed', async (victim, name) => {
   await stack.server.api.request('DELETE', objectPath('backups', 'default', name));
@@ -157,10 +156,10 @@ test.each([
   await intact();
 });
 
-test('a repair between the two passes delays the snapshot, and the member takes writes meanwhile', async () => {
+test('a repair before the upload delays the snapshot, and the member takes writes meanwhile', async () => {
   await backups.request('delayed', SNAPSHOT);
   // At its start, before it has locked the repository.
-  const pass = await suspendRestic(stack, '--parent');
+  const pass = await suspendRestic(stack, '--force');
   const repaired = ownRestic(stack, { type: 'filesystem', path: folder }, ['repair', 'index']);
   const repair = await suspendRestic(stack, 'repair', hasLock, folder);
   kill(pass, 'SIGCONT');

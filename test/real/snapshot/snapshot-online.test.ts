@@ -9,14 +9,7 @@ import { Database } from '../../support/database.ts';
 import { killChild, killHost, startHost } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, restore } from '../../support/restores.ts';
-import {
-  CLONE_PASS,
-  ENCRYPTION,
-  lockedMembers,
-  resticProcesses,
-  SNAPSHOT,
-  suspendRestic,
-} from '../../support/snapshots.ts';
+import { ENCRYPTION, lockedMembers, SNAPSHOT, suspendHold } from '../../support/snapshots.ts';
 import { commandOf, kill, type Stack } from '../../support/stack.ts';
 
 const ONLINE = { snapshotMethod: 'Online', copies: [{ storage: 'offsite' }] };
@@ -33,19 +26,17 @@ const childrenOf = (pid: number) =>
   readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').map(Number);
 const untilResumed = () => stack.until(async () => (await syncdelay()) === 45, 'checkpoints');
 
-/** Returns restic's process, which hangs as it does on a hanging storage. */
+/** Returns the process that reads the files, which hangs as it does on a hanging disk. */
 async function pauseFor(name: string): Promise<number> {
-  // A suspended restic does not end with its agent.
-  for (const pid of resticProcesses(stack, CLONE_PASS)) kill(pid);
   await backups.request(name, SNAPSHOT);
-  const restic = await suspendRestic(stack, CLONE_PASS);
+  const pass = await suspendHold(stack);
   source = await db.member({
     name: (await backups.untilSummary(({ member }) => member !== undefined)).member!,
   });
   expect([await syncdelay(), links().length, await lockedMembers(db, { name: source.name })]).toEqual([
     0, 1, 0,
   ]);
-  return restic;
+  return pass;
 }
 
 beforeAll(async () => {
@@ -81,12 +72,12 @@ test("a cancellation resumes the checkpoints, with the user's interval", async (
 });
 
 test('they resume while the agent hangs, and when it is killed', async () => {
-  const restic = await pauseFor('hung');
+  const pass = await pauseFor('hung');
   agent().kill('SIGSTOP');
   await untilResumed();
   agent().kill('SIGCONT');
-  await stack.until(() => commandOf(restic).length <= 1, 'the end of the first attempt');
-  await suspendRestic(stack, CLONE_PASS);
+  await stack.until(() => commandOf(pass).length <= 1, 'the end of the first attempt');
+  await suspendHold(stack);
   expect(await syncdelay()).toBe(0);
   await killChild(agent());
   await untilResumed();
@@ -118,12 +109,12 @@ test('with a member down, writes continue, and a new interval waits for the snap
       'a missed heartbeat',
     );
   await backups.untilDatabase(({ members = [] }) => members.some(({ health }) => health !== 'healthy'));
-  const restic = await pauseFor('degraded');
+  const pass = await pauseFor('degraded');
   await insert(db, 'shop.orders', [2]);
   await startHost(stack, dead);
   await db.apply(interval(50));
   await backups.untilDatabase((status) => JSON.stringify(status).includes('after its online snapshot'));
-  kill(restic, 'SIGCONT');
+  kill(pass, 'SIGCONT');
   expect((await backups.finished('degraded')).snapshot).toMatchObject({
     method: 'online',
     stalledWrites: true,

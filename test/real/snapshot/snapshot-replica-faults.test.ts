@@ -13,10 +13,10 @@ import {
   checkRepository,
   ENCRYPTION,
   fillOplog,
-  LOCKED_PASS,
   lockedMembers,
   SNAPSHOT,
   shrinkOplogs,
+  suspendHold,
   suspendRestic,
 } from '../../support/snapshots.ts';
 import { kill, LONG, Stack } from '../../support/stack.ts';
@@ -33,7 +33,7 @@ let prefix: string;
 async function lockFor(name: string): Promise<number> {
   await database.ready();
   await backups.request(name, SNAPSHOT);
-  return suspendRestic(stack, LOCKED_PASS);
+  return suspendHold(stack);
 }
 
 const otherSecondary = async (): Promise<Awaited<ReturnType<Database['member']>>> =>
@@ -59,10 +59,10 @@ afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 test('a secondary that replicates from the locked member is pointed at the primary', async () => {
   const [follower, locked] = [await otherSecondary(), await database.member({ name: source })];
   const address = `${locked.host}:${locked.port}`;
-  const restic = await lockFor('chained');
+  const pass = await lockFor('chained');
   await database.commandOn(follower, { replSetSyncFrom: address });
   await database.underWrites((writer) => writer.proceeds());
-  kill(restic, 'SIGCONT');
+  kill(pass, 'SIGCONT');
   expect(await backups.finished('chained')).toMatchObject({ state: 'Succeeded' });
 });
 
@@ -94,7 +94,7 @@ test('the lock ends before the member can fall off the oplog', async () => {
 
 test('the lock continues while the minimum retention keeps the oplog', async () => {
   await database.change({ additionalMongodConfig: { storage: { oplogMinRetentionHours: 1 } } });
-  const restic = await lockFor('retained');
+  const pass = await lockFor('retained');
   // Belay ends a lock after two minutes without progress. No-op entries fill the oplog much faster than documents.
   const note = { appendOplogNote: 1, data: { text: 'x'.repeat(10 * MIB) }, writeConcern: { w: 1 } };
   await database.withClient(async (client) => {
@@ -102,7 +102,7 @@ test('the lock continues while the minimum retention keeps the oplog', async () 
   }, 'clusterAdmin');
   await database.command({ fsync: 1 });
   expect(await lockedMembers(database, { name: source })).toBe(1);
-  kill(restic, 'SIGCONT');
+  kill(pass, 'SIGCONT');
   expect(await backups.finished('retained')).toMatchObject({ state: 'Succeeded' });
   await database.ready();
   expect((await database.journal()).map(({ step }) => step).join()).not.toMatch(/resync/i);
@@ -116,10 +116,12 @@ test('when the storage dies during a prune or under the lock, nothing is lost', 
   kill(pruning, 'SIGCONT');
   await s3.start();
   await backups.gone('chained');
-  const restic = await lockFor('stalled');
+  const pass = await lockFor('stalled');
   await s3.stop();
-  kill(restic, 'SIGCONT');
-  await backups.until('stalled', ({ message = '' }) => /uploading the spool.*storage error/.test(message));
+  kill(pass, 'SIGCONT');
+  await backups.until('stalled', ({ message = '' }) =>
+    /uploading the (copy|spool).*storage error/.test(message),
+  );
   expect(await lockedMembers(database)).toBe(0);
   await s3.start();
   expect(await backups.finished('stalled')).toMatchObject({ state: 'Succeeded' });
@@ -132,9 +134,9 @@ test('when the storage dies during a prune or under the lock, nothing is lost', 
 test("a snapshot shows the storage's error, and continues when the storage is back", async () => {
   await database.ready();
   await backups.request('cut', SNAPSHOT);
-  const firstPass = await suspendRestic(stack, '--force');
+  const upload = await suspendRestic(stack, '--force');
   await s3.stop();
-  kill(firstPass, 'SIGCONT');
+  kill(upload, 'SIGCONT');
   await backups.until('cut', ({ message = '' }) =>
     /retrying after a storage error: .*ECONNREFUSED/.test(message),
   );

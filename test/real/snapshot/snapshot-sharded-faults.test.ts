@@ -1,6 +1,7 @@
 // @module-tag restore
 // @module-tag sharding
 /** Snapshots of a sharded cluster with three members in each replica set, while its processes are killed. */
+import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import {
@@ -16,9 +17,10 @@ import {
 } from '../../support/bank.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
+import { dataDirectoryOf } from '../../support/hosts.ts';
 import { restoreDocument, untilRestore } from '../../support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
-import { LOCKED_PASS, lockedMembers, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
+import { lockedMembers, SNAPSHOT, suspendHold, suspendRestic } from '../../support/snapshots.ts';
 import { commandOf, kill, type Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -68,15 +70,16 @@ test("a snapshot fails and leaves no lock when a shard's member is killed", asyn
   const name = 'killed';
   await db.ready();
   const before = await readBooks(db);
+  const shards = (await db.members()).flatMap((member) =>
+    member.name.startsWith('bank-s') ? db.pidOf(member)! : [],
+  );
+  const volumeOf = (pid: number): string => dirname(dataDirectoryOf(pid));
   await backups.request(name, SNAPSHOT);
   // The base backup that follows the restore may run first.
-  await backups.untilSummary(
-    ({ running, member }) => running === name && member?.startsWith('bank-s') === true,
-  );
-  const restic = await suspendRestic(stack, LOCKED_PASS);
-  const member = /--host=(\S+)/.exec(commandOf(restic).join(' '))?.[1] ?? '';
-  kill(db.pidOf(await db.member({ name: member }))!);
-  kill(restic, 'SIGCONT');
+  await backups.untilSummary(({ running }) => running === name);
+  const pass = await suspendHold(stack, shards.map(volumeOf));
+  kill(shards.find((pid) => commandOf(pass).join().includes(volumeOf(pid)))!);
+  kill(pass, 'SIGCONT');
   expect(await backups.finished(name)).toMatchObject({
     state: 'Failed',
     message: expect.stringMatching(/^bank-s\d-\d: /),

@@ -1,7 +1,7 @@
 // @module-tag restore
 /**
  * Seeded snapshots of one member under a writer, with a fault in each. A snapshot restores exactly or has failed, and leaves no
- * spool. BELAY_SEEDS=20 runs that many seeds, from BELAY_SEED on. The tests run in order.
+ * spool or local copy. BELAY_SEEDS=20 runs that many seeds, from BELAY_SEED on. The tests run in order.
  */
 import { createHash } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -31,6 +31,8 @@ import { canMountXfs, XfsDisk } from '../../support/xfs.ts';
 
 const ROWS = 320;
 const RESERVE = GIB;
+/** A local copy leaves a tenth of the disk free, so with this much only a spool fits. */
+const [DISK, CROWDED] = [20 * GIB, 1.75 * GIB];
 
 interface Row {
   readonly _id: number;
@@ -121,10 +123,12 @@ async function restoredWrites(name: string): Promise<number> {
 interface Fault {
   /** Of the Backup's state and message. */
   readonly outcome: RegExp;
-  /** Returns the function that ends it. */
+  /** Returns the function that ends it. By default, it leaves no room for a local copy. */
   readonly before?: () => () => void;
   readonly during?: (name: string, rng: Rng) => Promise<void>;
   readonly overflows?: true;
+  /** The copy is uploaded in the end. */
+  readonly copies?: true;
 }
 
 const FAULTS: Readonly<Record<string, Fault>> = {
@@ -171,6 +175,26 @@ const FAULTS: Readonly<Record<string, Fault>> = {
         await backups.finished(name);
       }),
   },
+  'the agent is killed during the upload of a local copy': {
+    outcome: /^Failed the agent restarted/,
+    before: () => () => {},
+    during: (name) => whileRefusing(name, killAgent),
+  },
+  'the upload of a local copy fails for a while': {
+    outcome: /^Succeeded/,
+    copies: true,
+    before: () => () => {},
+    during: (name, rng) => whileRefusing(name, () => sleep(rng.below(3 * SECOND))),
+  },
+  'the volume fills up during the upload of a local copy, and a spool takes over': {
+    outcome: /^Succeeded/,
+    before: () => () => {},
+    during: (name) =>
+      whileRefusing(name, async () => {
+        const free = disk.leaveFree(RESERVE - 20 * MIB);
+        await stack.until(() => spools(stack).length === 0, 'the removal of the copy').finally(free);
+      }),
+  },
 };
 
 /** The bucket refuses packs from the hold on. Runs `work` once the snapshot has reported that, and must hold nothing. */
@@ -194,11 +218,11 @@ const CASES = range(Number(process.env['BELAY_SEEDS'] ?? Object.keys(FAULTS).len
   return [seed, method, title, fault] as const;
 });
 
-describe.skipIf(!canMountXfs)('snapshots with a spool', () => {
+describe.skipIf(!canMountXfs)('snapshots with a spool or a local copy', () => {
   beforeAll(async () => {
     [stack, s3] = await Promise.all([startWithoutPbm([]), startS3()]);
     bucket = await serveSlowBucket(s3.endpointUrl);
-    disk = new XfsDisk(stack.agentDir(), 6 * GIB, { reflinks: false });
+    disk = new XfsDisk(stack.agentDir(), DISK, { reflinks: false });
     await stack.startAgent('local');
     await applyS3Storage(stack, { ...s3, endpointUrl: bucket.endpointUrl }, 'bucket', ENCRYPTION);
     const oplog = { additionalMongodConfig: { replication: { oplogSizeMB: 50 } } };
@@ -230,7 +254,7 @@ describe.skipIf(!canMountXfs)('snapshots with a spool', () => {
   test('maxUploadRate limits the upload', async () => {
     await db.change(policy({ snapshotMethod: 'Online', maxUploadRate: '2Mi' }));
     await backups.request('limited', SNAPSHOT);
-    await untilActivity('limited', 'uploading the spool');
+    await untilActivity('limited', 'uploading the copy');
     const began = performance.now();
     const { addedBytes = 0 } = (await backups.finished('limited')).snapshot ?? {};
     expect(addedBytes).toBeGreaterThan(20 * MIB);
@@ -243,7 +267,7 @@ describe.skipIf(!canMountXfs)('snapshots with a spool', () => {
     for (let left = 20 + rng.below(ROWS / 2); left > 0; left--) await write();
     const [first, uploadsInHold] = [acknowledged, [] as Promise<boolean>[]];
     await db.command({ fsync: 1 });
-    const end = fault.before?.();
+    const end = fault.before?.() ?? disk.leaveFree(CROWDED);
     bucket.rate = 10 * MIB;
     bucket.onPack = () => uploadsInHold.push(isHeld());
     let isRunning = true;
@@ -261,7 +285,7 @@ describe.skipIf(!canMountXfs)('snapshots with a spool', () => {
       isRunning = false;
     });
     await writing;
-    end?.();
+    end();
     bucket.rate = Number.POSITIVE_INFINITY;
     expect(`${state} ${message}`).toMatch(fault.outcome);
     expect([await isHeld(), spools(stack), await s3.keys(`${storage.prefix}/restic/locks`)]).toEqual([
@@ -272,6 +296,7 @@ describe.skipIf(!canMountXfs)('snapshots with a spool', () => {
     expect((await Promise.all(uploadsInHold)).includes(true)).toBe(fault.overflows === true);
     if (state !== 'Succeeded') return;
     expect(snapshot?.method).toBe(snapshotMethod === 'Online' ? 'online' : 'twoPass');
+    expect(snapshot?.copyBytes !== undefined).toBe(fault.copies === true);
     expect(snapshot?.overflowBytes !== undefined).toBe(fault.overflows === true);
     expect(await restoredWrites(pbmName)).toSatisfy((count) => count >= first && count <= acknowledged);
   });

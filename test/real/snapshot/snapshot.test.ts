@@ -23,9 +23,9 @@ import {
   applyPassword,
   ENCRYPTION,
   forcePassword,
-  LOCKED_PASS,
   lockedMembers,
   PASSWORD,
+  suspendHold,
   suspendRestic,
 } from '../../support/snapshots.ts';
 import { commandOf, freePorts, kill, LONG, ROOT, Stack } from '../../support/stack.ts';
@@ -76,10 +76,7 @@ test('the member has a maintenance lock only under fsyncLock, and majority write
   await addBlobs(database, 1);
   await database.underWrites(async (writer) => {
     const created = stack.run('backup', 'create', 'orders', '--type', 'snapshot', '--name', 'second');
-    const firstPass = await suspendRestic(stack, '--force');
-    expect(await held()).not.toContain('for a snapshot');
-    kill(firstPass, 'SIGCONT');
-    const lockedPass = await suspendRestic(stack, LOCKED_PASS);
+    const lockedPass = await suspendHold(stack);
     expect(await held()).toContain('fsyncLock for a snapshot');
     expect(await lockedMembers(database)).toBe(1);
     await writer.proceeds();
@@ -89,6 +86,13 @@ test('the member has a maintenance lock only under fsyncLock, and majority write
       progress: { totalBytes: expect.any(Number) },
     });
     kill(lockedPass, 'SIGCONT');
+    const upload = await suspendRestic(stack, '--tag=');
+    await stack.until(
+      async () => !(await held()).includes('for a snapshot'),
+      'the end of the maintenance lock',
+    );
+    expect(await lockedMembers(database)).toBe(0);
+    kill(upload, 'SIGCONT');
     expect(await created).toContain('Succeeded');
   });
   expect(await held()).not.toContain('for a snapshot');

@@ -200,6 +200,7 @@ function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field
       'Without checkpoints',
       shown(snapshot?.method === 'online' ? snapshot.holdMillis : undefined, formatDuration),
     ],
+    ['Local copy', shown(snapshot?.copyBytes, formatBytes)],
     [
       'Spool',
       shown(

@@ -23,7 +23,7 @@ async function writesUnderLock(scenario: Scenario, member: MongoClient): Promise
       );
   let hasEnded = false;
   const write = async (): Promise<boolean> => {
-    while (!hasEnded && !(await isLocked())) await sleep(SECOND / 50);
+    while (!hasEnded && !(await isLocked())) await sleep(SECOND / 200);
     if (hasEnded) return false;
     return scenario.site.whileAgentsFrozen(async () => {
       const client = await scenario.owner!.set.connect();

@@ -41,6 +41,14 @@ export interface CloneContents {
   readonly restoredBytes: Bytes;
 }
 
+/** restic has stored the anchors since 0.19, although they are excluded. */
+export const isCountOf = ({ files }: Pick<CloneContents, 'files'>, count: number, anchors: number): boolean =>
+  files === count || files === count + anchors;
+
+/** Whether restic has stored exactly these files. It counts neither a link nor the files behind one that it has not followed. */
+export const hasRead = (read: CloneContents, sizes: ReadonlyMap<string, Bytes>, anchors = 0): boolean =>
+  isCountOf(read, sizes.size, anchors) && read.restoredBytes === sizes.values().reduce((a, b) => a + b, 0);
+
 async function linkToEmpty(link: string, directory: string): Promise<void> {
   await rm(directory, { recursive: true, force: true });
   for (const each of [directory, dirname(link)]) await mkdir(each, { recursive: true, mode: 0o700 });
@@ -52,6 +60,8 @@ export abstract class Clone {
   abstract readonly method: 'reflink' | 'online';
   protected abstract readonly directoryName: string;
   protected readonly dataPath: () => string;
+  /** The number of empty files through which restic enters the parts on other disks. */
+  protected anchors = 0;
   /** Creating and deleting never overlap. */
   #last: Promise<unknown> = Promise.resolve();
   #stopCleaners: (() => void)[] = [];
@@ -91,6 +101,7 @@ export abstract class Clone {
       await mkdir(copy, { recursive: true, mode: 0o700 });
       return anchorsIn(copy, names);
     });
+    this.anchors = anchors.length;
     // restic stores a relative path as it is given.
     const paths = [copy, ...anchors].map((each) => `.${each.slice(root.length)}`);
     return anchors.length === 0 ? paths : [...paths, `--exclude=${SNAPSHOT_PREFIX}*`];

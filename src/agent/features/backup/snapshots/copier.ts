@@ -1,13 +1,15 @@
 /**
  * Copies a member's files into the repository. With reflinks, they are cloned under `fsyncLock`, and restic reads the clone.
- * Otherwise rounds upload the files of the running member, and restic reads what has changed into a spool during a hold: the pause
- * of checkpoints, or the lock of two passes.
+ * Otherwise they are read during a hold: the pause of checkpoints, or the lock of two passes. The hold brings a local copy up to
+ * date, which restic reads afterwards. Without room for that, rounds upload the files of the running member, and restic reads what has
+ * changed into a spool during the hold.
  */
 
+import { dirname, join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Restic } from '../../../../backup/snapshots/cli.ts';
 import { COMPARED } from '../../../../backup/snapshots/contents.ts';
-import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { type Bytes, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import {
   type Measures,
@@ -15,17 +17,22 @@ import {
   SNAPSHOT_LOCK_LIMIT,
   type SnapshotJob,
 } from '../../../../protocol/snapshot.ts';
-import { dataUsage } from '../../../core/host/space.ts';
-import { type Clone, type CloneAttempt, CloneFailure, CrowdedClone, SpoiledClone } from './clone.ts';
+import { dataUsage, fileBytes, readSpace } from '../../../core/host/space.ts';
+import { localContents, type SnapshotContents } from './catalog.ts';
+import { type Clone, type CloneAttempt, CloneFailure, CrowdedClone, hasRead, SpoiledClone } from './clone.ts';
 import type { SnapshotMember } from './context.ts';
-import { liveArguments, markChanged, tableBytes } from './files.ts';
+import { liveArguments, markChanged, stillWritten, tableBytes } from './files.ts';
 import { type Guard, startGuard } from './guard.ts';
+import { readLastHold, saveLastHold } from './lastHold.ts';
+import { LocalCopy } from './localCopy.ts';
 import { LongPause, OnlineClone } from './online.ts';
-import type { Pass, Passes, PassOptions, ReadFiles } from './passes.ts';
+import { type Pass, type Passes, type PassOptions, type ReadFiles, STALL_LIMIT } from './passes.ts';
+import type { ReflinkClone } from './reflinks.ts';
 import { expectedGrowth, needsAnotherRound, type Round } from './rounds.ts';
 import type { Written } from './server.ts';
 import type { SourceMember } from './source.ts';
-import { roomForSpool } from './spool.ts';
+import { roomForSpool, type SpoolOptions } from './spool.ts';
+import { type ChangedFile, filesLeftToSpool, holdOf, type LastHold, usesLocalCopy } from './staging.ts';
 import type { Locked, LockOptions } from './underLock.ts';
 
 /** The tag of each round's restic snapshot. */
@@ -35,13 +42,15 @@ export const FIRST_PASS = 'first-pass';
 const LOCKED_STALL_LIMIT: Millis = 2 * MINUTE;
 const PAUSED_STALL_LIMIT: Millis = 5 * MINUTE;
 const CLONE_ATTEMPTS = 3;
-/** An online snapshot reads this much in a few seconds, so it needs no round. */
-const LITTLE_DATA: Bytes = 256 * MIB;
 /** Above the coarsest resolution of a file system's modification times. */
 const TIME_RESOLUTION: Millis = 1.1 * SECOND;
 
 type Captured = Locked & { readonly settings: DatabaseSettings | undefined };
-type Copy = Pick<Pass, 'id' | 'restoredBytes'> & Captured & MethodFields & Measures;
+type Held = Captured & MethodFields & Measures;
+/** Holds the member while `read` reads its files. */
+type Hold = (read: ReadFiles, signal: AbortSignal) => Promise<Held>;
+/** It has `contents` if they are known without reading the repository. */
+type Copy = Pick<Pass, 'id' | 'restoredBytes'> & Held & { readonly contents?: SnapshotContents };
 
 interface CopierOptions {
   readonly member: SnapshotMember;
@@ -61,12 +70,19 @@ export class Copier {
   /** The last of the rounds is the parent of the next pass, which skips the files that have not changed since. */
   #parent: (Round & { readonly id: string }) | null = null;
   #rounds = 0;
+  readonly #lastHold: LastHold | null;
+  /** The files that the rounds leave out. */
+  #leftToSpool: readonly string[] = [];
+  /** Of the earlier attempts. */
+  #hasSpooled = false;
+  #wasCrowded = false;
   #flushedAt: Millis = 0;
   /** Of all attempts. */
   #lockedMillis: Millis = 0;
 
   constructor(options: CopierOptions) {
     this.#options = options;
+    this.#lastHold = readLastHold(options.member);
   }
 
   /** Comes before `copy`. */
@@ -90,16 +106,15 @@ export class Copier {
       obstacle = copy;
     }
     const isShortLockPromised = job.online !== undefined || job.stallLimit !== undefined;
-    const stallsWrites = await source.isNeededForWrites();
-    if (isShortLockPromised && stallsWrites)
+    if (isShortLockPromised && (await source.isNeededForWrites()))
       throw new Error(
         `${obstacle}; two passes would stall writes for too long, which only spec.backup.snapshotMethod: Locked permits`,
       );
-    return { ...(await this.#copyInTwoPasses(stallsWrites)), method: 'twoPass', methodReason: obstacle };
+    return { ...(await this.#copyInTwoPasses()), method: 'twoPass', methodReason: obstacle };
   }
 
   /** Returns the copy, or why this kind of clone gives none. */
-  async #tryClone(clone: Clone): Promise<Copy | string> {
+  async #tryClone(clone: ReflinkClone | OnlineClone): Promise<Copy | string> {
     const { member, source } = this.#options;
     const isOnline = clone instanceof OnlineClone;
     let failure: CloneFailure | null = null;
@@ -124,27 +139,31 @@ export class Copier {
     }
   }
 
-  async #copyReflinks(clone: Clone): Promise<Copy> {
+  async #copyReflinks(clone: ReflinkClone): Promise<Copy> {
     const { passes, path, signal } = this.#options;
     const paths = await clone.create(path);
-    const [pass, captured] = await this.#withClone(clone, signal, ({ signal }) =>
-      passes.run('copying the clone', { ...this.#pass(['--force', ...paths]), signal, cwd: clone.root }),
+    const [[contents, pass], captured] = await this.#withClone(
+      clone,
+      signal,
+      async ({ signal }) =>
+        [
+          await localContents(join(clone.root, path), clone.files),
+          await passes.run('copying the clone', {
+            ...this.#pass(['--force', ...paths]),
+            signal,
+            cwd: clone.root,
+          }),
+        ] as const,
     );
-    await this.#verify(clone, pass);
-    return { ...filesOf(pass), ...captured, method: 'reflink', holdMillis: captured.lockedMillis };
+    await this.#verify(pass, () => clone.verify(pass));
+    return { ...filesOf(pass), ...captured, contents, method: 'reflink', holdMillis: captured.lockedMillis };
   }
 
   /** `failure` has ended the previous attempt. */
   async #copyOnline(clone: OnlineClone, failure: CloneFailure | null): Promise<Copy> {
-    const { member, passes, path } = this.#options;
+    const { path } = this.#options;
     const size = await tableBytes(path);
-    const isLittle = size < LITTLE_DATA && size < this.#roomForSpool(size);
-    if (!isLittle && (this.#parent === null || failure instanceof LongPause))
-      await this.#uploadInRounds(size);
-    const expected = this.#parent === null ? size : expectedGrowth(this.#parent, size);
-    // The spool may have taken the space that the files needed, so the next attempt has none.
-    const growth = failure instanceof CrowdedClone ? Number.POSITIVE_INFINITY : expected;
-    const pause = async (read: ReadFiles, signal: AbortSignal): Promise<Captured & Measures> => {
+    const pause: Hold = async (read, signal) => {
       const before = await dataUsage(path);
       const [, captured] = await this.#withClone(clone, signal, async (attempt) => {
         await read('copying the files while checkpoints are paused', attempt.signal, PAUSED_STALL_LIMIT);
@@ -155,19 +174,92 @@ export class Copier {
         ...captured,
         holdMillis,
         growthBytes: Math.max(0, (await dataUsage(path)).bytes - before.bytes),
+        online: true,
       };
     };
+    if (this.#usesLocalCopy(size)) {
+      await clone.create(path);
+      return this.#copyLocally(join(clone.root, path), size, pause, (pass) => clone.verify(pass)).finally(
+        () => clone.discard(),
+      );
+    }
+    if (this.#parent === null || failure instanceof LongPause) await this.#uploadInRounds(size);
+    // The spool may have taken the space that the files needed, so the next attempt has none.
+    const hadSpool = failure instanceof CrowdedClone && this.#hasSpooled;
+    const growth =
+      hadSpool || this.#parent === null ? Number.POSITIVE_INFINITY : expectedGrowth(this.#parent, size);
     const paths = await clone.create(path);
     // A hard link changes the ctime of a file.
     const options = this.#pass([...this.#changedFiles(), '--ignore-ctime', ...paths]);
-    const [pass, held] = await passes
-      .runHeld(
-        { ...options, cwd: clone.root, priority: 'shared', dataPath: member.dataPath(), growth },
-        pause,
-      )
-      .finally(() => clone.discard());
-    await this.#verify(clone, pass);
-    return { ...filesOf(pass), ...held, online: true };
+    const [pass, held] = await this.#spool(
+      { ...options, cwd: clone.root, priority: 'shared', growth },
+      size,
+      pause,
+    ).finally(() => clone.discard());
+    await this.#verify(pass, () => clone.verify(pass));
+    return { ...filesOf(pass), ...held };
+  }
+
+  #usesLocalCopy(size: Bytes): boolean {
+    const { member } = this.#options;
+    // Once a round has uploaded the files, a copy saves nothing.
+    const mayCopy = this.#parent === null && !this.#wasCrowded;
+    return mayCopy && usesLocalCopy(size, readSpace(dirname(member.dataPath())), this.#lastHold);
+  }
+
+  /** `hold` updates the copy from the files in `from`, and `verify` checks that those were all read. */
+  async #copyLocally(from: string, size: Bytes, hold: Hold, verify = (_: Pass): void => {}): Promise<Copy> {
+    const { member, passes, path } = this.#options;
+    const ended = new AbortController();
+    const signal = AbortSignal.any([this.#options.signal, ended.signal]);
+    const copy = new LocalCopy(member.dataPath(), path, signal, (failure) => ended.abort(failure));
+    try {
+      await passes.copy('copying the files on the volume', signal, STALL_LIMIT, (report) =>
+        copy.begin(report),
+      );
+      const held = await hold(
+        (...args) => passes.copy(...args, (report) => copy.update(from, report)),
+        signal,
+      );
+      const files = await copy.complete();
+      const sizes = new Map(files.map(({ name, size }) => [name, size]));
+      const contents = await localContents(join(copy.root, path), sizes);
+      const options = { ...this.#pass(['--force', `.${path}`]), signal, cwd: copy.root };
+      const pass = await passes.run('uploading the copy', options);
+      await this.#verify(pass, () => {
+        if (!hasRead(pass, sizes)) throw new Error('the copy changed while restic read it');
+        verify(pass);
+      });
+      await saveLastHold(member, holdOf(files, size));
+      return { ...filesOf(pass), ...held, contents, copyBytes: pass.restoredBytes };
+    } catch (error) {
+      // Deleting the copy fails whatever was using it.
+      const failure: unknown = signal.aborted ? signal.reason : error;
+      this.#wasCrowded ||= failure instanceof CrowdedClone;
+      throw failure;
+    } finally {
+      ended.abort();
+      await copy.discard();
+    }
+  }
+
+  /** Runs the pass after the rounds, and notes for the next snapshot what it had to store again. */
+  async #spool(
+    options: PassOptions & Pick<SpoolOptions, 'growth'>,
+    size: Bytes,
+    hold: Hold,
+  ): Promise<[Pass, Held]> {
+    const { member, passes, path } = this.#options;
+    this.#hasSpooled = true;
+    const args = ['--verbose=2', ...options.args];
+    const [pass, held] = await passes.runHeld({ ...options, args, dataPath: member.dataPath() }, hold);
+    const files: ChangedFile[] = [];
+    for (const [file, changedBytes] of pass.newBytesByFile)
+      files.push({ name: relative(path, file), size: await fileBytes(file), changedBytes });
+    const last = this.#lastHold;
+    const isMeasured = last === null || this.#leftToSpool.length === 0;
+    await saveLastHold(member, isMeasured ? holdOf(files, size) : { ...last, uses: last.uses + 1 });
+    return [pass, held];
   }
 
   /** Fills the created clone under a short lock, lets `use` read it, and discards it. */
@@ -203,45 +295,50 @@ export class Copier {
     }
   }
 
-  async #verify(clone: Clone, pass: Pass): Promise<void> {
+  async #verify(pass: Pass, check: () => void): Promise<void> {
     try {
-      clone.verify(pass);
+      check();
     } catch (error) {
       await this.#options.reject(pass.id).catch(() => {});
       throw error;
     }
   }
 
-  async #copyInTwoPasses(stallsWrites: boolean): Promise<Copy> {
-    const { member, passes, source, path, job } = this.#options;
+  async #copyInTwoPasses(): Promise<Copy> {
+    const { member, source, path, job } = this.#options;
     const size = await tableBytes(path);
-    await this.#uploadInRounds(size);
-    // Compression is two thirds of restic's work, which is not worth a longer stall.
-    const compression = stallsWrites && size < this.#roomForSpool(0) ? ['--compression=off'] : [];
-    const options = this.#pass([...(await liveArguments(path)), ...this.#changedFiles(), ...compression]);
-    const lock = async (read: ReadFiles, signal: AbortSignal): Promise<Captured> => {
+    const lock: Hold = async (read, signal) => {
       const settings = await source.recordSettings(path);
       await source.awaitPermission('twoPass');
       const locked = await this.#underLock({ signal, interrupts: job.interrupts }, (signal) =>
         read('copying the changes under fsyncLock', signal, LOCKED_STALL_LIMIT),
       );
       await source.confirm(locked.lastWrite, signal);
-      return { ...locked, settings };
+      return { ...locked, settings, holdMillis: locked.lockedMillis };
     };
-    const [pass, held] = await passes.runHeld(
-      { ...options, priority: 'normal', dataPath: member.dataPath(), growth: 0 },
-      lock,
-    );
-    return { ...filesOf(pass), ...held, holdMillis: held.lockedMillis };
+    try {
+      if (this.#usesLocalCopy(size)) return await this.#copyLocally(path, size, lock);
+    } catch (error) {
+      if (!(error instanceof CrowdedClone)) throw error;
+      member.log.warn("a snapshot's copy failed", { error: error.message });
+    }
+    await this.#uploadInRounds(size);
+    // Compression is two thirds of restic's work, which is not worth a longer stall.
+    const isUncompressed = (await source.isNeededForWrites()) && size < this.#roomForSpool(0);
+    const args = [...(await liveArguments(path)), ...this.#changedFiles()];
+    const options = this.#pass(isUncompressed ? [...args, '--compression=off'] : args);
+    const [pass, held] = await this.#spool({ ...options, priority: 'normal', growth: 0 }, size, lock);
+    return { ...filesOf(pass), ...held };
   }
 
   async #uploadInRounds(size: Bytes): Promise<void> {
     const rounds: Round[] = [];
+    this.#leftToSpool = await stillWritten(this.#options.path, filesLeftToSpool(this.#lastHold));
     for (;;) {
       const round = await this.#round();
       rounds.push(round);
       const room = this.#roomForSpool(expectedGrowth(round, size));
-      if (!needsAnotherRound(rounds, size, room)) return;
+      if (this.#leftToSpool.length > 0 || !needsAnotherRound(rounds, size, room)) return;
     }
   }
 
@@ -254,7 +351,7 @@ export class Copier {
     const [began, beganAt, before] = [performance.now(), Date.now(), await written()];
     // The next checkpoint deletes the journal.
     const args = [
-      ...(await liveArguments(path, ['journal'])),
+      ...(await liveArguments(path, ['journal', ...this.#leftToSpool])),
       ...this.#changedFiles(),
       `--tag=${FIRST_PASS}`,
     ];

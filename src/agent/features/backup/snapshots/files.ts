@@ -2,7 +2,7 @@
 
 import { rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join, matchesGlob } from 'node:path';
-import type { Bytes, Millis } from '../../../../base/units.ts';
+import { type Bytes, MINUTE, type Millis } from '../../../../base/units.ts';
 import {
   dataTree,
   ignoreMissing,
@@ -31,6 +31,9 @@ const EXCLUDED = [
  * its files. So each linked directory gets an empty file with this name, which is an argument, and fits on a full disk.
  */
 const ANCHOR = `${SNAPSHOT_PREFIX}anchor`;
+
+/** Covers the flush with which a snapshot begins, and the check of the repository after it. */
+const RECENT: Millis = 10 * MINUTE;
 
 const escaped = (path: string): string => path.replace(/[\\*?[]/g, '\\$&');
 
@@ -78,7 +81,13 @@ export async function liveArguments(path: string, more: readonly string[] = []):
     type === 'directory' && part.kind === 'link' ? name : [],
   );
   const unrelated = parts.flatMap(({ name, type }) => (type === 'other' ? escaped(name) : []));
-  const excluded = [...EXCLUDED, '**/lost+found', `**/${SNAPSHOT_PREFIX}*`, ...unrelated, ...more];
+  const excluded = [
+    ...EXCLUDED,
+    '**/lost+found',
+    `**/${SNAPSHOT_PREFIX}*`,
+    ...unrelated,
+    ...more.map(escaped),
+  ];
   const options = excluded.map((name) => `--exclude=${escaped(path)}/${name}`);
   return [path, ...(await anchorsIn(path, linked)), ...options];
 }
@@ -89,6 +98,12 @@ export async function tableBytes(dataPath: string): Promise<Bytes> {
   for await (const { name, type } of dataFiles(dataPath))
     if (type === 'file' && !name.startsWith('journal/')) sum += await fileBytes(join(dataPath, name));
   return sum;
+}
+
+/** Those of these files that mongod has written in its last checkpoints. */
+export async function stillWritten(dataPath: string, names: readonly string[]): Promise<readonly string[]> {
+  const stats = await Promise.all(names.map((name) => stat(join(dataPath, name)).catch(() => null)));
+  return names.filter((_, at) => Math.abs(Date.now() - (stats[at]?.mtimeMs ?? 0)) < RECENT);
 }
 
 /** A write just after restic has read a file can leave its times unchanged. New times make restic read it again. */

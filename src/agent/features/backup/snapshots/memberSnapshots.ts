@@ -1,4 +1,4 @@
-/** Snapshots as a backup method: their jobs, and the lock, clone and spool that a job may leave behind. */
+/** Snapshots as a backup method: their jobs, and the lock, clone, copy and spool that a job may leave behind. */
 import { join } from 'node:path';
 import { asBelayError } from '../../../../base/error.ts';
 import { type ArchiveGoal, archivesIn } from '../../../../protocol/archive.ts';
@@ -8,6 +8,7 @@ import type { JobResult, QueuedJob } from '../queue/queue.ts';
 import { completeSnapshot } from './complete.ts';
 import type { SnapshotMember } from './context.ts';
 import { FsyncLock } from './fsyncLock.ts';
+import { removeLocalCopy } from './localCopy.ts';
 import { OnlineClone } from './online.ts';
 import { ReflinkClone } from './reflinks.ts';
 import { removeSpool } from './spool.ts';
@@ -54,16 +55,18 @@ export class MemberSnapshots implements BackupMethod {
     return this.#isResharding ? { resharding: true } : {};
   }
 
-  /** Deletes the clone and the spool of an interrupted snapshot, and resumes the checkpoints. */
+  /** Deletes the clone, the copy and the spool of an interrupted snapshot, and resumes the checkpoints. */
   async stop(): Promise<void> {
     const { clones, dataPath } = this.#member;
-    await Promise.all([...clones.map((clone) => clone.discard()), removeSpool(dataPath())]).catch(
-      (error: unknown) => {
-        this.#member.log.warn("cannot delete a snapshot's clone or spool", {
-          error: asBelayError(error).message,
-        });
-      },
-    );
+    await Promise.all([
+      ...clones.map((clone) => clone.discard()),
+      removeLocalCopy(dataPath()),
+      removeSpool(dataPath()),
+    ]).catch((error: unknown) => {
+      this.#member.log.warn("cannot delete a snapshot's clone, copy or spool", {
+        error: asBelayError(error).message,
+      });
+    });
   }
 
   forget(): void {

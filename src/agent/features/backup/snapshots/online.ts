@@ -11,7 +11,14 @@ import { spaceObstacle } from '../../../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { readSpace } from '../../../core/host/space.ts';
 import type { BackupMember } from '../method.ts';
-import { Clone, type CloneAttempt, type CloneContents, CloneFailure, SpoiledClone } from './clone.ts';
+import {
+  Clone,
+  type CloneAttempt,
+  type CloneContents,
+  CloneFailure,
+  isCountOf,
+  SpoiledClone,
+} from './clone.ts';
 import { CheckpointLinks } from './links.ts';
 import { PendingUndo } from './pendingUndo.ts';
 import { type EngineCounters, SnapshotServer } from './server.ts';
@@ -115,7 +122,7 @@ export class OnlineClone extends Clone {
     });
   }
 
-  /** Throws if the files may have lost their checkpoint before restic had read them. */
+  /** Throws if the files may have lost their checkpoint before they had been read. */
   async confirmPause({ path }: CloneAttempt): Promise<void> {
     const failure = await this.#failure(path).catch(
       () => new SpoiledClone('mongod did not answer after the online copy'),
@@ -123,8 +130,9 @@ export class OnlineClone extends Clone {
     if (failure instanceof SpoiledClone) throw failure;
   }
 
-  verify({ files }: CloneContents): void {
-    if (files !== this.#links.count) throw new SpoiledClone('the clone changed while restic read it');
+  verify(read: CloneContents): void {
+    if (!isCountOf(read, this.#links.count, this.anchors))
+      throw new SpoiledClone('the clone changed while it was read');
   }
 
   /** The attempts continue in the background if mongod does not answer. */

@@ -7,6 +7,7 @@ import { type Bytes, formatBytes, MINUTE, type Millis, SECOND } from '../../../.
 import type { Measures, SnapshotProgress } from '../../../../protocol/snapshot.ts';
 import { childActivity, whileProgressing } from '../../../../system/progress.ts';
 import type { QueuedJob } from '../queue/queue.ts';
+import type { OnProgress } from './localCopy.ts';
 import { Spool, type SpoolOptions } from './spool.ts';
 import { Uplink, type UplinkOptions } from './uplink.ts';
 
@@ -15,7 +16,7 @@ const ERROR_PATIENCE: Millis = 15 * SECOND;
 /** The longest pause between the attempts of a request. Bytes that are sent this soon after an error may fail again. */
 const RETRY_PAUSE: Millis = 90 * SECOND;
 /** The time without progress outside the hold. Above the longest wait for the lock of the repository. */
-const STALL_LIMIT: Millis = 45 * MINUTE;
+export const STALL_LIMIT: Millis = 45 * MINUTE;
 
 export const withStorageError = (activity: string, error: string | null): string =>
   error === null ? activity : `${activity}; retrying after a storage error: ${error}`;
@@ -26,6 +27,8 @@ export interface Pass {
   readonly files: number;
   /** The data that the repository did not have, before compression. */
   readonly newBytes: Bytes;
+  /** The same for each file that has such data, by its path. restic reports it only with `--verbose=2`. */
+  readonly newBytesByFile: ReadonlyMap<string, Bytes>;
 }
 
 export interface PassOptions extends Pick<ResticRun, 'signal' | 'cwd' | 'priority'> {
@@ -98,15 +101,30 @@ export class Passes {
   }
 
   /** Lets `work` read from the repository. */
-  read(
+  read<T>(
     activity: string,
     { restic, signal: outer }: Pick<PassOptions, 'restic' | 'signal'>,
-    work: (read: ReadRestic) => Promise<void>,
-  ): Promise<void> {
+    work: (read: ReadRestic) => Promise<T>,
+  ): Promise<T> {
     return this.#watched(activity, outer, (signal) =>
       this.#uplink.serve(restic, (served) =>
         work((args, reader) => runUnlocked(served, args, { ...this.reporting(signal), ...reader })),
       ),
+    );
+  }
+
+  /** Waits for a pass of the local copy. */
+  copy(
+    activity: string,
+    signal: AbortSignal,
+    limit: Millis,
+    pass: (onProgress: OnProgress) => Promise<void>,
+  ): Promise<void> {
+    this.#activity = activity;
+    this.report(activity);
+    const measure = (): Bytes => this.#progress.doneBytes;
+    return whileProgressing({ what: "the copy on the member's volume", limit, measure, signal }, () =>
+      pass(this.#advance),
     );
   }
 
@@ -149,9 +167,12 @@ export class Passes {
   ): Promise<Pass> {
     let summary: ResticMessage = {};
     let readBytes: Bytes = 0;
+    const newBytesByFile = new Map<string, Bytes>();
     const onMessage = (message: ResticMessage): void => {
       this.#awaitsRepository = false;
       if (message['message_type'] === 'summary') summary = message;
+      const { item, data_size: size } = message;
+      if (typeof item === 'string' && !item.endsWith('/') && size) newBytesByFile.set(item, Number(size));
       const doneBytes = Number(message['bytes_done'] ?? 0);
       if (doneBytes <= readBytes) return;
       readBytes = doneBytes;
@@ -169,7 +190,7 @@ export class Passes {
     if (typeof id !== 'string') throw new Error('restic did not report a snapshot');
     this.addedBytes += Number(added);
     const [files, newBytes] = [Number(summary['total_files_processed']), Number(summary['data_added'])];
-    return { id, restoredBytes: Number(restored), files, newBytes };
+    return { id, restoredBytes: Number(restored), files, newBytes, newBytesByFile };
   }
 
   readonly #advance = (doneBytes: Bytes, totalBytes: Bytes): void =>

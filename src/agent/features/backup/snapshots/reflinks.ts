@@ -3,15 +3,22 @@
  * as mongod overwrites the originals.
  */
 import { constants } from 'node:fs';
-import { copyFile, mkdir, rm, stat, truncate } from 'node:fs/promises';
+import { copyFile, mkdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { inLanes } from '../../../../base/lanes.ts';
 import type { Bytes } from '../../../../base/units.ts';
 import { cloneObstacle } from '../../../../protocol/snapshot.ts';
-import { dataTree } from '../../../core/host/dataTree.ts';
 import { dataUsage, readSpace } from '../../../core/host/space.ts';
-import { Clone, type CloneAttempt, type CloneContents, CloneFailure, FILES_AT_ONCE } from './clone.ts';
+import {
+  Clone,
+  type CloneAttempt,
+  type CloneContents,
+  CloneFailure,
+  FILES_AT_ONCE,
+  hasRead,
+} from './clone.ts';
 import { dataFiles } from './files.ts';
+import { truncateFiles } from './scratch.ts';
 
 const UNSUPPORTED: readonly unknown[] = ['ENOTSUP', 'EOPNOTSUPP', 'ENOTTY', 'ENOSYS', 'EXDEV', 'EINVAL'];
 
@@ -35,7 +42,8 @@ export async function supportsReflinks(dataPath: string): Promise<boolean | null
 export class ReflinkClone extends Clone {
   readonly method = 'reflink';
   protected readonly directoryName = 'snapshot-clone';
-  #size: Bytes = 0;
+  /** The size of each cloned file. */
+  readonly files: Map<string, Bytes> = new Map();
 
   async obstacle(): Promise<string | null> {
     const path = this.dataPath();
@@ -52,24 +60,22 @@ export class ReflinkClone extends Clone {
         if (type === 'file') files.push(name);
         else await mkdir(join(target, name), { recursive: true, mode: (await stat(join(path, name))).mode });
       }
-      this.#size = 0;
+      this.files.clear();
       await inLanes(files, FILES_AT_ONCE, async (name) => {
         signal.throwIfAborted();
         await reflink(join(path, name), join(target, name));
-        const { size } = await stat(join(target, name));
-        this.#size += size;
+        this.files.set(name, (await stat(join(target, name))).size);
       });
     });
   }
 
-  verify({ restoredBytes }: CloneContents): void {
-    if (restoredBytes !== this.#size) throw new CloneFailure('the clone changed while restic read it');
+  verify(read: CloneContents): void {
+    if (!hasRead(read, this.files, this.anchors))
+      throw new CloneFailure('the clone changed while restic read it');
   }
 
-  /** Deleting does not free a file that restic still has open. The clone of an earlier release may have links to the member's files. */
+  /** The clone of an earlier release may have links to the member's files. */
   protected async release(directories: readonly string[]): Promise<void> {
-    for (const directory of directories)
-      for await (const { name, type, part } of dataTree(directory, 'own'))
-        if (type === 'file' && part === undefined) await truncate(join(directory, name)).catch(() => {});
+    for (const directory of directories) await truncateFiles(directory);
   }
 }

@@ -6,7 +6,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { Restic } from '../../../../backup/snapshots/cli.ts';
 import { repositoryKey } from '../../../../backup/snapshots/suspects.ts';
 import { directoryFiles, type StorageFiles } from '../../../../backup/storage/files.ts';
-import { Spool, spooledBytes } from './spool.ts';
+import { bytesBelow } from './scratch.ts';
+import { Spool, spoolDirectory } from './spool.ts';
 
 function setUp() {
   const root = mkdtempSync(`${tmpdir()}/belay-spool-`);
@@ -62,10 +63,12 @@ test('the hold needs no request to the storage, and each file follows those that
   const snapshot = write('snapshots');
   await read;
   await sleep(20);
-  expect([requests, spooledBytes(options.dataPath)]).toEqual([[], 200]);
+  expect([requests, bytesBelow(spoolDirectory(options.dataPath))]).toEqual([[], 200]);
   spool.upload();
   expect([...keys, await snapshot]).toEqual(requests);
-  expect([spool.bytes, spool.overflowBytes, spooledBytes(options.dataPath)]).toEqual([200, 0, 0]);
+  expect([spool.bytes, spool.overflowBytes, bytesBelow(spoolDirectory(options.dataPath))]).toEqual([
+    200, 0, 0,
+  ]);
 });
 
 test('a pack that does not fit is uploaded at once, but no index that could list a spooled one', async () => {

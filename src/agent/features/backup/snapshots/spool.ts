@@ -7,13 +7,11 @@
  * repository, and no prune can delete data that the snapshot needs. See decision 59.
  */
 import { hash } from 'node:crypto';
-import { readdirSync, statSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join, posix } from 'node:path';
 import { cachedIndex, REPOSITORY, type Restic } from '../../../../backup/snapshots/cli.ts';
 import { uploadLanes } from '../../../../backup/snapshots/guard.ts';
 import type { StorageFiles, StoredFile } from '../../../../backup/storage/files.ts';
-import { attempt } from '../../../../base/attempt.ts';
 import { inLanes } from '../../../../base/lanes.ts';
 import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
 import { discardedBuffers } from '../../../../internals/v8.ts';
@@ -27,20 +25,12 @@ const INDEX = `${REPOSITORY}/index/`;
 const PREFETCH_LIMIT: Bytes = 32 * MIB;
 
 /** Beside the data directory, so it is deleted with the volume and does not count as data. */
-const spoolDirectory = (dataPath: string): string => join(dirname(dataPath), 'snapshot-spool');
+export const spoolDirectory = (dataPath: string): string => join(dirname(dataPath), 'snapshot-spool');
 /** It exists from the beginning of the hold. */
 const packDirectory = (dataPath: string): string => join(spoolDirectory(dataPath), 'packs');
 
 export const removeSpool = (dataPath: string): Promise<void> =>
   rm(spoolDirectory(dataPath), { recursive: true, force: true });
-
-export function spooledBytes(dataPath: string): Bytes {
-  const packs = packDirectory(dataPath);
-  return attempt(() => readdirSync(packs), []).reduce(
-    (sum, name) => sum + attempt(() => statSync(join(packs, name)).size, 0),
-    0,
-  );
-}
 
 /** The space for a spool now, if the files may grow by this much. */
 export function roomForSpool(dataPath: string, growth: Bytes): Bytes {

@@ -14,7 +14,7 @@ import { bounded, systemClock } from '../../../../system/clock.ts';
 import { removeRecordFile } from '../../databaseSettings/record.ts';
 import type { JobResult } from '../queue/queue.ts';
 import { ArchiveLag } from './archiveLag.ts';
-import { requireComplete } from './catalog.ts';
+import { requireComplete, type SnapshotContents, storedContents } from './catalog.ts';
 import { type SnapshotContext, type SnapshotMember, unlessCancelled } from './context.ts';
 import { Copier, FIRST_PASS } from './copier.ts';
 import { removeAnchors, storableParts } from './files.ts';
@@ -89,12 +89,12 @@ class Snapshot {
     await this.#prepare(restic);
     this.#leftovers = { restic, tags: [name] };
     const catalog = await this.#source.catalog();
-    const { lastWrite, settings, ...copy } = await copier.copy();
-    await this.#passes.read(
-      'comparing the snapshot with the catalog',
-      { restic, signal: this.#signal },
-      (read) => requireComplete(read, copy.id, catalog, () => this.#source.catalog()),
-    );
+    const { lastWrite, settings, contents, ...copy } = await copier.copy();
+    const readContents = (): Promise<SnapshotContents> =>
+      this.#passes.read('comparing the snapshot with the catalog', { restic, signal: this.#signal }, (read) =>
+        storedContents(read, copy.id),
+      );
+    await requireComplete(contents ?? (await readContents()), catalog, () => this.#source.catalog());
     const metadata: SnapshotMetadata = {
       ...copy,
       addedBytes: this.#passes.addedBytes,
