@@ -1,0 +1,89 @@
+/** Orders of 1 KiB with text and three secondary indexes, which compress as ordinary documents do. The same size gives the same orders. */
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import type { Collection } from 'mongodb';
+import { makeRng } from '../src/base/rng.ts';
+import { type Bytes, KIB, MIB, MINUTE, type Millis, SECOND } from '../src/base/units.ts';
+import type { Fields } from '../test/support/database.ts';
+import type { Order } from './snapshot.part.ts';
+
+export const MEGABYTES: number = Number(process.env['BELAY_BENCH_MEGABYTES'] ?? 1024);
+export const DOCUMENTS: number = (MEGABYTES * MIB) / KIB;
+
+/** The oplog has a tenth of the documents' size. */
+export const MONGOD: Fields = {
+  additionalMongodConfig: {
+    storage: { wiredTiger: { engineConfig: { cacheSizeGB: 1 } } },
+    replication: { oplogSizeMB: Math.max(50, Math.round(MEGABYTES / 10)) },
+  },
+};
+
+const BATCH = 4096;
+const TEXT_LENGTH = 850;
+const STATES = ['new', 'paid', 'packed', 'shipped', 'returned'];
+const FIRST_ORDER = Date.UTC(2025, 0, 1);
+
+const rng = makeRng(1);
+const letters = (length: number): string =>
+  Array.from({ length }, () => 'eeeettaaooiinnsshrdlcumwfgypbv'[rng.below(30)]).join('');
+const WORDS = Array.from({ length: 5000 }, (_, rank) => letters(2 + Math.min(rank, 2) + rng.below(7)));
+/** By Zipf's law, as in a natural language. */
+const DRAWS = WORDS.flatMap((word, rank) =>
+  Array<string>(Math.ceil(WORDS.length / (rank + 1))).fill(`${word} `),
+);
+
+function orderOf(_id: number): Order {
+  let note = '';
+  while (note.length < TEXT_LENGTH) note += DRAWS[rng.below(DRAWS.length)];
+  return {
+    _id,
+    customer: rng.below(100_000),
+    code: rng.below(2 ** 30).toString(36),
+    at: new Date(FIRST_ORDER + (_id * MINUTE) / 2),
+    state: STATES[rng.below(STATES.length)],
+    total: rng.below(100_000) / 100,
+    version: 0,
+    address: { street: WORDS[rng.below(WORDS.length)], city: WORDS[rng.below(200)] },
+    note,
+  };
+}
+
+export async function insertOrders(orders: Collection<Order>, first: number, count: number): Promise<void> {
+  for (let done = 0; done < count; done += BATCH)
+    await orders.insertMany(
+      Array.from({ length: Math.min(BATCH, count - done) }, (_, n) => orderOf(first + done + n)),
+    );
+}
+
+export async function loadOrders(orders: Collection<Order>, flush: () => Promise<unknown>): Promise<void> {
+  const step = 16 * BATCH;
+  for (let first = 0; first < DOCUMENTS; first += step) {
+    await insertOrders(orders, first, Math.min(step, DOCUMENTS - first));
+    // The oplog is truncated only up to the last checkpoint, and its file would keep the size of the load.
+    await flush();
+  }
+  await orders.createIndexes(['customer', 'code', 'at'].map((field) => ({ key: { [field]: 1 } })));
+}
+
+/** Updates random orders among those from `first` up to `end`. */
+export const updateOrders = (
+  orders: Collection<Order>,
+  [first, end]: readonly [number, number],
+  count: number,
+): Promise<unknown> =>
+  orders.bulkWrite(
+    Array.from({ length: count }, () => ({
+      updateOne: {
+        filter: { _id: first + rng.below(end - first) },
+        update: { $inc: { version: 1 }, $set: { state: STATES[rng.below(STATES.length)] } } as object,
+      },
+    })),
+  );
+
+/** Runs a shell pipeline, and returns the size of its output and the CPU time of its programs. */
+export async function pipeline(command: string, env = {}): Promise<{ bytes: Bytes; cpu: Millis }> {
+  const script = `set -eo pipefail; TIMEFORMAT='%U %S'; { time { ${command}; } 2>&3 | wc -c; } 3>&2 2>&1`;
+  const { stdout } = await promisify(execFile)('bash', ['-c', script], { env: { ...process.env, ...env } });
+  const [bytes = 0, user = 0, system = 0] = stdout.trim().split(/\s+/).map(Number);
+  return { bytes, cpu: (user + system) * SECOND };
+}
