@@ -1,11 +1,11 @@
 // @builds 7.0 8.0 8.3
 /** The agent's snapshots of a data directory with links and mount points, and their comparison with the catalog. The tests build on each other. */
 import { execFileSync } from 'node:child_process';
+import { createRequire, syncBuiltinESMExports } from 'node:module';
 import { globSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { partsOf } from '../../../src/agent/core/host/dataTree.ts';
-import { usesLocalCopy } from '../../../src/agent/features/backup/snapshots/staging.ts';
 import { proveSnapshot } from '../../../src/agent/features/snapshotRestore/proof/job.ts';
 import { inspect, restoreFiles } from '../../../src/agent/features/snapshotRestore/snapshotFiles.ts';
 import { withMongod } from '../../../src/agent/jobs/scratchMongod.ts';
@@ -21,9 +21,6 @@ import { recoveryContext } from '../../support/snapshotSource.ts';
 import { canMountXfs, XfsDisk } from '../../support/xfs.ts';
 
 /** The member with a directory for each database, and one for its indexes. */
-// restic reads the member's own files only on a volume without room for a copy.
-vi.mock('../../../src/agent/features/backup/snapshots/staging.ts', { spy: true });
-
 const MEMBER = 1;
 const TWO_PASSES = { online: undefined };
 const password = secret('password');
@@ -62,8 +59,18 @@ async function whileStopped(change: () => unknown): Promise<void> {
 
 async function expectBothMethods(): Promise<void> {
   await takeWithBothMethods();
-  vi.mocked(usesLocalCopy).mockReturnValue(false);
-  await takeWithBothMethods().finally(() => vi.mocked(usesLocalCopy).mockReset());
+  // restic reads the member's own files only if a local copy would leave less than a tenth of the volume free.
+  const fs: typeof import('node:fs') = createRequire(import.meta.url)('node:fs');
+  const space = fs.statfsSync(data);
+  const crowded = vi.spyOn(fs, 'statfsSync').mockReturnValue({ ...space, blocks: 20 * space.blocks });
+  syncBuiltinESMExports();
+  try {
+    await takeWithBothMethods();
+    expect(last.snapshot.spoolBytes).toBeGreaterThan(0);
+  } finally {
+    crowded.mockRestore();
+    syncBuiltinESMExports();
+  }
 }
 
 async function takeWithBothMethods(): Promise<void> {
