@@ -1,8 +1,8 @@
 // @builds 7.0 8.0 8.3
 /** The agent's snapshots of a data directory with links and mount points, and their comparison with the catalog. The tests build on each other. */
 import { execFileSync } from 'node:child_process';
-import { createRequire, syncBuiltinESMExports } from 'node:module';
 import { globSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createRequire, syncBuiltinESMExports } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { partsOf } from '../../../src/agent/core/host/dataTree.ts';
