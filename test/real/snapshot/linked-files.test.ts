@@ -61,8 +61,8 @@ async function expectBothMethods(): Promise<void> {
   await takeWithBothMethods();
   // restic reads the member's own files only if a local copy would leave less than a tenth of the volume free.
   const fs: typeof import('node:fs') = createRequire(import.meta.url)('node:fs');
-  const space = fs.statfsSync(data);
-  const crowded = vi.spyOn(fs, 'statfsSync').mockReturnValue({ ...space, blocks: 20 * space.blocks });
+  const space = { ...fs.statfsSync(data), bsize: GIB, blocks: 200, bavail: 15 };
+  const crowded = vi.spyOn(fs, 'statfsSync').mockReturnValue(space);
   syncBuiltinESMExports();
   try {
     await takeWithBothMethods();
