@@ -1,4 +1,5 @@
 /** restic stores snapshots. */
+import { compareVersions } from '../model/mongodb/series.ts';
 import { GO_ARCH, Tool, type ToolBuild } from './tool.ts';
 
 export type ResticBuild = ToolBuild;
@@ -14,6 +15,9 @@ export const RESTIC: Tool = new Tool({
   fileName: new RegExp(`^restic_([\\d.]+)_linux_${GO_ARCH}\\.bz2$`),
   versionLine: /^restic (\S+)/,
 });
+
+export const hasFastestCompression = ({ version }: ResticBuild): boolean =>
+  compareVersions(version, '0.19.0') >= 0;
 
 export const resticInstaller: Tool['installer'] = RESTIC.installer;
 export const obtainRestic: Tool['obtain'] = RESTIC.obtain;

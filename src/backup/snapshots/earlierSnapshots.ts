@@ -4,6 +4,7 @@ import { PART_OPLOG } from '../../protocol/snapshot.ts';
 import { type Restic, ResticError, type ResticRun, runRestic } from './cli.ts';
 import { incompleteness } from './completeness.ts';
 import { COMPARED, listDataDirectory, type ReadRestic, readBackupFile } from './contents.ts';
+import { skippingDamagedSnapshots } from './repository.ts';
 
 /** By the id of a restic snapshot, why it is incomplete, or null. A snapshot never changes, so each is examined once. */
 export type Incomplete = Map<string, string | null>;
@@ -36,7 +37,9 @@ export async function findIncomplete(
   const unknown = new Set(ids.filter((id) => !known.has(id)));
   if (unknown.size === 0) return;
   const read: ReadRestic = (args, reader) => runRestic(restic, [...args, '--no-lock'], { ...run, ...reader });
-  const listed = await runRestic(restic, ['snapshots', '--no-lock'], run).catch(unlessUnreadable);
+  const listed = await skippingDamagedSnapshots(restic, run.signal, (served) =>
+    runRestic(served, ['snapshots', '--no-lock'], run),
+  ).catch(unlessUnreadable);
   for (const snapshot of (listed ?? []).flat() as unknown as readonly Described[]) {
     if (!unknown.has(snapshot.id)) continue;
     const reason = await examine(read, snapshot).catch(unlessUnreadable);

@@ -28,7 +28,7 @@ const REFUSED = 403;
 const PATIENCE: Patience = { atFirst: 4 * MINUTE, later: 4 * MINUTE };
 
 export interface Rules {
-  /** The ids of the packs that restic must not use. */
+  /** The ids of the packs and snapshots that restic must not use. */
   readonly hidden: readonly string[];
   /** For a prune: the ids of the snapshots whose data must stay. Without them, no pack is deleted. */
   readonly needed?: readonly string[];

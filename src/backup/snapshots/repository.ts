@@ -269,18 +269,36 @@ export async function damagedSnapshots(restic: Restic, run: ResticRun): Promise<
     current = /^snapshot (\w+) of /.exec(line)?.[1] ?? current;
     if (/^would (save new|delete empty) snapshot/.test(line)) damaged.push(current);
   };
-  await guarded(restic, { hidden: [] }, (served) =>
+  await guarded(restic, { hidden: unreadable.map(({ id }) => id) }, (served) =>
     runRestic(served, ['repair', 'snapshots', '--dry-run', '--no-lock'], { ...run, onText }),
   );
   return damaged;
 }
 
+/** Runs a command that reads all snapshot files. restic 0.20 stops at a damaged one, so the command is repeated without those. */
+export async function skippingDamagedSnapshots<T>(
+  restic: Restic,
+  signal: AbortSignal,
+  command: (restic: Restic) => Promise<T>,
+): Promise<T> {
+  try {
+    return await command(restic);
+  } catch (error) {
+    if (!hasFailed(error, 'failed')) throw error;
+    const damaged = await withFiles(restic, signal, damagedSnapshotFiles).catch(() => []);
+    if (damaged.length === 0) throw error;
+    return guarded(restic, { hidden: damaged.map(({ id }) => id) }, command);
+  }
+}
+
 /** Forgets the snapshots that have all of these tags. Their data stays until the next prune. */
 export const forget = (restic: Restic, tags: readonly string[], signal: AbortSignal): Promise<unknown> =>
-  runUnlocked(restic, ['forget', `--tag=${tags.join()}`, '--unsafe-allow-remove-all'], {
-    signal,
-    lockWait: 0,
-  });
+  skippingDamagedSnapshots(restic, signal, (served) =>
+    runUnlocked(served, ['forget', `--tag=${tags.join()}`, '--unsafe-allow-remove-all'], {
+      signal,
+      lockWait: 0,
+    }),
+  );
 
 /**
  * Runs one prune. Once a prune has succeeded without the suspect packs, every block that a snapshot needs is in another pack.

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Restic } from '../../../../backup/snapshots/cli.ts';
 import { COMPARED } from '../../../../backup/snapshots/contents.ts';
 import { type Bytes, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { hasFastestCompression } from '../../../../install/restic.ts';
 import type { DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import {
   type Measures,
@@ -251,7 +252,9 @@ export class Copier {
   ): Promise<[Pass, Held]> {
     const { member, passes, path } = this.#options;
     this.#hasSpooled = true;
-    const args = ['--verbose=2', ...options.args];
+    // It takes 40 % less time for 6 % more bytes, which is worth it only in the hold. A later argument can replace it.
+    const compression = hasFastestCompression(options.restic.build) ? ['--compression=fastest'] : [];
+    const args = ['--verbose=2', ...compression, ...options.args];
     const [pass, held] = await passes.runHeld({ ...options, args, dataPath: member.dataPath() }, hold);
     const files: ChangedFile[] = [];
     for (const [file, changedBytes] of pass.newBytesByFile)
