@@ -10,7 +10,7 @@ import type { Order } from './snapshot.part.ts';
 export const MEGABYTES: number = Number(process.env['BELAY_BENCH_MEGABYTES'] ?? 1024);
 export const DOCUMENTS: number = (MEGABYTES * MIB) / KIB;
 
-/** The oplog has a tenth of the documents' size. */
+/** The oplog's limit is a tenth of the documents. mongod truncates it only after the load, so its file keeps the size of that. */
 export const MONGOD: Fields = {
   additionalMongodConfig: {
     storage: { wiredTiger: { engineConfig: { cacheSizeGB: 1 } } },
@@ -59,7 +59,7 @@ export async function loadOrders(orders: Collection<Order>, flush: () => Promise
   const step = 16 * BATCH;
   for (let first = 0; first < DOCUMENTS; first += step) {
     await insertOrders(orders, first, Math.min(step, DOCUMENTS - first));
-    // The oplog is truncated only up to the last checkpoint, and its file would keep the size of the load.
+    // Otherwise the journal would keep the whole load.
     await flush();
   }
   await orders.createIndexes(['customer', 'code', 'at'].map((field) => ({ key: { [field]: 1 } })));

@@ -26,7 +26,8 @@ const MEMBERS = Number(process.env['BELAY_BENCH_MEMBERS'] ?? 1);
 const DISK_RATE = Number(process.env['BELAY_BENCH_DISK_MEGABYTES'] ?? 0) * MIB;
 /** A local copy leaves a tenth of the volume free, so it does not fit into this much, but a spool does. */
 const [DISK, CROWDED] = [40 * MEGABYTES * MIB + 20 * GIB, 4 * MEGABYTES * MIB + 2 * GIB];
-const TAR = `tar -C "$DATA" --exclude=diagnostic.data --exclude='*Preplog*' -cf - . | zstd -3 | age -r "$(age-keygen 2>/dev/null | age-keygen -y)"`;
+/** tar exits with 1 if a file changes, which does not alter its cost. */
+const TAR = `{ tar -C "$DATA" --exclude=diagnostic.data --exclude='*Preplog*' -cf - . || [ $? = 1 ]; } | zstd -3 | age -r "$(age-keygen 2>/dev/null | age-keygen -y)"`;
 
 const exec = promisify(execFile);
 
@@ -76,10 +77,7 @@ async function* againstTar(database: Database): AsyncGenerator<BenchResult> {
     await next(database, 'routine'),
     await idle(),
   ];
-  const [member, login] = [await database.member({ name: routine.member }), await database.login()];
-  await database.commandOn(member, { fsync: 1, lock: true }, login);
   const tar = await pipeline(TAR, { DATA: routine.path });
-  await database.commandOn(member, { fsyncUnlock: 1 }, login);
   const detail = { members: MEMBERS, megabytes: MEGABYTES, method: routine.method, load: load() };
   for (const [title, { addedBytes, cpu }] of Object.entries({ first: whole, next: routine })) {
     yield compared(`${title} snapshot: stored`, addedBytes / MIB, 'MiB', tar.bytes / MIB, {
