@@ -17,9 +17,9 @@ test.each<[string, number, number, LastHold | null, boolean]>([
   expect(usesLocalCopy(data * GIB, { totalBytes: 1000 * GIB, freeBytes: free * GIB }, last)).toBe(expected);
 });
 
-test('a local copy never takes the reserve of the volume, or a volume whose space is unknown', () => {
+test('a local copy never takes the reserve of the volume, or a volume whose space is unknown', async () => {
   const size = fc.integer({ min: 0, max: 20_000 }).map((count) => count * MIB);
-  fc.assert(
+  await fc.assert(
     fc.property(size, size, size, (data, freeBytes, other) => {
       const totalBytes = data + freeBytes + other;
       const usesCopy = usesLocalCopy(data, { totalBytes, freeBytes }, null);
