@@ -184,11 +184,10 @@ export class Copier {
         () => clone.discard(),
       );
     }
-    if (this.#parent === null || failure instanceof LongPause) await this.#uploadInRounds(size);
+    const round = (failure instanceof LongPause ? null : this.#parent) ?? (await this.#uploadInRounds(size));
     // The spool may have taken the space that the files needed, so the next attempt has none.
     const hadSpool = failure instanceof CrowdedClone && this.#hasSpooled;
-    const growth =
-      hadSpool || this.#parent === null ? Number.POSITIVE_INFINITY : expectedGrowth(this.#parent, size);
+    const growth = hadSpool ? Number.POSITIVE_INFINITY : expectedGrowth(round, size);
     const paths = await clone.create(path);
     // A hard link changes the ctime of a file.
     const options = this.#pass([...this.#changedFiles(), '--ignore-ctime', ...paths]);
@@ -334,14 +333,15 @@ export class Copier {
     return { ...filesOf(pass), ...held };
   }
 
-  async #uploadInRounds(size: Bytes): Promise<void> {
+  /** Returns the last round. */
+  async #uploadInRounds(size: Bytes): Promise<Round> {
     const rounds: Round[] = [];
     this.#leftToSpool = await stillWritten(this.#options.path, filesLeftToSpool(this.#lastHold));
     for (;;) {
       const round = await this.#round();
       rounds.push(round);
       const room = this.#roomForSpool(expectedGrowth(round, size));
-      if (this.#leftToSpool.length > 0 || !needsAnotherRound(rounds, size, room)) return;
+      if (this.#leftToSpool.length > 0 || !needsAnotherRound(rounds, size, room)) return round;
     }
   }
 

@@ -171,8 +171,10 @@ class FileCopier {
       if (!isSame) write(target, block, position + at);
       hasWritten ||= !isSame;
     }
-    if (isFirst) write(this.#digests, digests, this.#digestsEnd);
-    if (isFirst) this.#digestsEnd += digests.length;
+    if (isFirst) {
+      write(this.#digests, digests, this.#digestsEnd);
+      this.#digestsEnd += digests.length;
+    }
     return hasWritten;
   }
 
