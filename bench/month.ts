@@ -137,8 +137,7 @@ class Trial {
   }
 
   async begin(): Promise<void> {
-    await this.#withOrders((orders) => loadOrders(orders, this.#flush));
-    note('loaded');
+    await loadOrders(this.#database);
     await this.#database.change({ backup: { storage: 'disk' } });
     await this.#backups.untilSummary(({ proof }) => proof?.state === 'Proven');
     await this.#untilQuiet();

@@ -1,16 +1,19 @@
 /** Orders of 1 KiB with text and three secondary indexes, which compress as ordinary documents do. The same size gives the same orders. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import type { Collection } from 'mongodb';
+import { type Collection, MongoClient } from 'mongodb';
 import { makeRng } from '../src/base/rng.ts';
 import { type Bytes, KIB, MIB, MINUTE, type Millis, SECOND } from '../src/base/units.ts';
-import type { Fields } from '../test/support/database.ts';
-import type { Order } from './snapshot.part.ts';
+import type { MemberStatus } from '../src/model/kinds/mongodbStatus.ts';
+import type { Database, Fields } from '../test/support/database.ts';
+import { keysBelow } from '../test/support/keyfiles.ts';
+import { until } from './lib.ts';
+import { note, type Order } from './snapshot.part.ts';
 
 export const MEGABYTES: number = Number(process.env['BELAY_BENCH_MEGABYTES'] ?? 1024);
 export const DOCUMENTS: number = (MEGABYTES * MIB) / KIB;
 
-/** The oplog's limit is a tenth of the documents. mongod truncates it only after the load, so its file keeps the size of that. */
+/** The oplog's limit is a tenth of the documents. */
 export const MONGOD: Fields = {
   additionalMongodConfig: {
     storage: { wiredTiger: { engineConfig: { cacheSizeGB: 1 } } },
@@ -55,14 +58,42 @@ export async function insertOrders(orders: Collection<Order>, first: number, cou
     );
 }
 
-export async function loadOrders(orders: Collection<Order>, flush: () => Promise<unknown>): Promise<void> {
+/** Gives the oplog's file the size that it has on a member without a bulk load. No system user may compact it. */
+async function shrinkOplog(database: Database, member: MemberStatus): Promise<void> {
+  // A new replica set truncates nothing in its first minutes.
+  await database.crash(member);
+  await using client = await MongoClient.connect(`mongodb://${member.host}:${member.port}`, {
+    directConnection: true,
+    auth: { username: '__system', password: keysBelow(database.stack.dir)[0] ?? '' },
+    authSource: 'local',
+    tls: true,
+    ca: (await database.login()).caPem,
+  });
+  const local = client.db('local');
+  const isSmall = async (): Promise<boolean> => {
+    await client.db('admin').command({ fsync: 1 });
+    await local.command({ compact: 'oplog.rs', force: true });
+    const { storageSize, size, maxSize } = await local.command({ collStats: 'oplog.rs' });
+    return Math.max(size, storageSize) < 1.5 * maxSize;
+  };
+  await until(`a small oplog on ${member.name}`, isSmall, 10 * MINUTE, 3 * SECOND);
+}
+
+export async function loadOrders(database: Database): Promise<void> {
   const step = 16 * BATCH;
-  for (let first = 0; first < DOCUMENTS; first += step) {
-    await insertOrders(orders, first, Math.min(step, DOCUMENTS - first));
-    // Otherwise the journal would keep the whole load.
-    await flush();
-  }
-  await orders.createIndexes(['customer', 'code', 'at'].map((field) => ({ key: { [field]: 1 } })));
+  await database.withClient(async (client) => {
+    const orders = client.db('shop').collection<Order>('orders');
+    for (let first = 0; first < DOCUMENTS; first += step) {
+      await insertOrders(orders, first, Math.min(step, DOCUMENTS - first));
+      // Otherwise the journal would keep the whole load.
+      await database.commandOnEach({ fsync: 1 });
+    }
+    await orders.createIndexes(['customer', 'code', 'at'].map((field) => ({ key: { [field]: 1 } })));
+  });
+  await database.commandOnEach({ fsync: 1 });
+  note('loaded');
+  for (const member of await database.members()) await shrinkOplog(database, member);
+  note('the oplog is small');
 }
 
 /** Updates random orders among those from `first` up to `end`. */

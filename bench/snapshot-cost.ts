@@ -137,10 +137,7 @@ export async function* run(): AsyncGenerator<BenchResult> {
       ...{ type: 'ReplicaSet', members: MEMBERS, version: VERSION, ...MONGOD },
       ...(disk && { maintenance: { interruption: 'Allowed' } }),
     });
-    await database.withClient((client) =>
-      loadOrders(client.db('shop').collection<Order>('orders'), () => database.commandOnEach({ fsync: 1 })),
-    );
-    note('loaded');
+    await loadOrders(database);
     yield* disk ? againstSpool(database, disk) : againstTar(database);
   } finally {
     await disk?.close();
