@@ -84,6 +84,8 @@ interface HeldPass {
 /** The process that reads a member's files during the hold: the second pass of a local copy, or restic with a spool. */
 function heldPassOf(pid: number): HeldPass | [] {
   const args = commandOf(pid).filter(Boolean);
+  // If it were suspended this early, it would outlive its agent.
+  if (args[0]?.endsWith('/setpriv')) return [];
   if (args.at(-3)?.includes('/copyFiles.') && args.at(-2) === 'second')
     return { pid, volume: dirname(args.at(-1)!), marks: ['.', 'snapshot-copy/second.json'] };
   const data = args.includes('--verbose=2') && args.slice(1).find((arg) => /^\.?\//.test(arg));
