@@ -387,6 +387,7 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
   await expect
     .poll(async () => {
       // A new plan empties the confirmation.
+      await page.getByLabel('Accept the loss of restorable times').check();
       await page.getByLabel('Type orders to confirm').fill('orders');
       return button('Apply plan').isEnabled();
     })
