@@ -154,6 +154,8 @@ test(
     await expectRestorableNow(() => orders.status());
     const credentials = async () => (await orders.login('orders-app')).connectionString.split('@')[0];
     const reset = await credentials();
+    const record = () => decryptWithPassword(PASSWORD, readFileSync(recordFile(stack)));
+    await expect.poll(record, { timeout: MINUTE }).toContain(reset!.split(':').at(-1));
     const writes = await orders.countWrites();
 
     await loseControlPlane(stack);
