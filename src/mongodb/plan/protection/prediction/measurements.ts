@@ -3,6 +3,7 @@ import type { Millis } from '../../../../base/units.ts';
 import type { Writes } from '../../../../protocol/archive.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { goodBackups } from '../backup/catalog/backups.ts';
+import { progressOf } from '../backup/catalog/readBack.ts';
 import { timeOf } from '../backup/catalog/restorePoints.ts';
 import type { BackupRequest, DesiredBackup, WriteLog } from '../backup/types.ts';
 import type { MeasuredRestore, MeasuredSnapshot, Measurements } from './predict.ts';
@@ -52,13 +53,16 @@ function usualDays(logs: readonly WriteLog[] | undefined): readonly Writes[] | u
 
 export function measurementsOn(input: PlannerInput, storage: string): Measurements {
   const { backup } = input.desired;
-  const snapshots = snapshotsOn(input, storage).map(measuredSnapshot);
+  const stored = snapshotsOn(input, storage);
+  const snapshots = stored.map(measuredSnapshot);
+  const { at: listedAt = 0, totalBytes } = progressOf(stored) ?? {};
   const logs = backup && windowOn(backup, storage) > 0 ? writeLogsOf(input) : [];
   const takenAt = snapshots.at(-1)?.takenAt ?? 0;
   const counted = logs?.length ? logs : undefined;
   return {
     storage,
     snapshots,
+    storedBytes: totalBytes && listedAt > timeOf(stored.at(-1)?.status.finishedAt) ? totalBytes : undefined,
     drill: measuredRestore(input, storage),
     later: counted && {
       until: Math.max(takenAt, Math.min(...counted.map(countedUntil))),

@@ -118,6 +118,12 @@ test.each<[string, Partial<Measurements>]>([
   expect(predict({ ...MEASURED, ...change }, DAILY)).not.toHaveProperty('monthly');
 });
 
+test("a tiny database's empty journal file is no load, and takes no storage", () => {
+  const snapshots = every(1, snapshot(1, 0.001, 0.0002), snapshot(1, 0.1, 0.0001));
+  const measured = { ...MEASURED, snapshots, usualDay: [], storedBytes: 300_000 };
+  expect(predict(measured, DAILY)?.monthly?.storedBytes).toBe(1_700_000);
+});
+
 test('a burst since the snapshot counts once in the time of a restore', () => {
   const later = { until: MINUTE, writes: writesOf(10) };
   const prediction = predict({ ...MEASURED, later, usualDay: undefined }, DAILY)!;

@@ -27,8 +27,9 @@ const REPLAYED_BYTES_PER_SECOND: Bytes = 10 * MIB;
 /** The duration of a shorter replay, by those rates, is mostly the start of mongod. */
 const MEASURABLE_REPLAY: Millis = 10 * SECOND;
 
-/** A snapshot whose data has grown by more than half includes a load. The server's own files can grow that much in a tiny database. */
-const includesLoad = (size: Bytes, earlierSize: Bytes): boolean => size > 1.5 * earlierSize + 4 * MIB;
+/** Whether a snapshot has stored a growth of the files by more than half. An empty journal file can be that growth, and stores little. */
+const includesLoad = (snapshot: MeasuredSnapshot, previous: MeasuredSnapshot): boolean =>
+  snapshot.restoredBytes > 1.5 * previous.restoredBytes && snapshot.addedBytes > MIB;
 /** The change of an interval is derived only from snapshots that are at least this share of it apart. */
 const SHORTEST_SHARE = 1 / 8;
 
@@ -60,6 +61,8 @@ export interface Measurements {
   readonly storage: string;
   /** The measured snapshots, oldest first. */
   readonly snapshots: readonly MeasuredSnapshot[];
+  /** The size of all stored files, if the read-back has listed them since the newest snapshot. */
+  readonly storedBytes?: Bytes | undefined;
   readonly drill: MeasuredRestore | undefined;
   /** The writes of each replica set since the newest snapshot. Undefined if they are not counted. */
   readonly later: { readonly until: Millis; readonly writes: readonly Writes[] } | undefined;
@@ -190,7 +193,7 @@ function predictRestore(measured: Measurements, last: MeasuredSnapshot): Predict
 function addedAfter(measured: Measurements, interval: Millis): Bytes | undefined {
   const comparable = measured.snapshots.flatMap((snapshot, index, all) => {
     const previous = all[index - 1];
-    if (previous === undefined || includesLoad(snapshot.restoredBytes, previous.restoredBytes)) return [];
+    if (previous === undefined || includesLoad(snapshot, previous)) return [];
     const span = snapshot.takenAt - previous.takenAt;
     return span >= SHORTEST_SHARE * interval ? { ...snapshot, span } : [];
   });
@@ -210,11 +213,12 @@ function predictBytes(measured: Measurements, last: MeasuredSnapshot, policy: Po
   const monthlyOplog = NIGHTS * measured.usualDay.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   const oplogPerSnapshot = monthlyOplog / snapshotsPerMonth;
   const keptSnapshots = Math.max(policy.keptBySchedules, 1 + window / interval);
+  const fullBytes = Math.min(last.restoredBytes, measured.storedBytes ?? last.restoredBytes);
   // The oldest snapshot needs all of its files. No later one keeps more, because a prune removes what its rounds have replaced.
-  const laterSnapshots = (keptSnapshots - 1) * Math.min(addedBytes, last.restoredBytes);
+  const laterSnapshots = (keptSnapshots - 1) * Math.min(addedBytes, fullBytes);
   // The oplog is kept from the last snapshot before the window, even if a schedule keeps older ones.
   const keptOplog = (monthlyOplog * window) / MONTH + oplogPerSnapshot;
-  const stored = last.restoredBytes + laterSnapshots + keptOplog;
+  const stored = fullBytes + laterSnapshots + keptOplog;
   const provenNights = policy.provesNights ? Math.max(0, NIGHTS - snapshotsPerMonth) : 0;
   const proofCount = proofBytes > 0 ? snapshotsPerMonth + provenNights : 0;
   // On average, a night's proof follows half of the oplog between two snapshots, and reads it twice.
