@@ -60,8 +60,6 @@ export async function insertOrders(orders: Collection<Order>, first: number, cou
 
 /** Gives the oplog's file the size that it has on a member without a bulk load. No system user may compact it. */
 async function shrinkOplog(database: Database, member: MemberStatus): Promise<void> {
-  // A new replica set truncates nothing in its first minutes.
-  await database.crash(member);
   await using client = await MongoClient.connect(`mongodb://${member.host}:${member.port}`, {
     directConnection: true,
     auth: { username: '__system', password: keysBelow(database.stack.dir)[0] ?? '' },
@@ -74,9 +72,12 @@ async function shrinkOplog(database: Database, member: MemberStatus): Promise<vo
     await client.db('admin').command({ fsync: 1 });
     await local.command({ compact: 'oplog.rs', force: true });
     const { storageSize, size, maxSize } = await local.command({ collStats: 'oplog.rs' });
-    return Math.max(size, storageSize) < 1.5 * maxSize;
+    // mongod truncates the oplog only when it has grown by another part after a checkpoint.
+    if (size > 1.5 * maxSize)
+      await database.command({ appendOplogNote: 1, data: { text: 'x'.repeat(8 * MIB) } });
+    return storageSize < maxSize && size <= 1.5 * maxSize;
   };
-  await until(`a small oplog on ${member.name}`, isSmall, 10 * MINUTE, 3 * SECOND);
+  await until(`a small oplog on ${member.name}`, isSmall, 10 * MINUTE, SECOND);
 }
 
 export async function loadOrders(database: Database): Promise<void> {
