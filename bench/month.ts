@@ -138,7 +138,8 @@ class Trial {
 
   async begin(): Promise<void> {
     await loadOrders(this.#database);
-    await this.#database.change({ backup: { storage: 'disk' } });
+    // With the default interval, an idle archive would follow a jump of the clock only after the night had begun.
+    await this.#database.change({ backup: { storage: 'disk', archiveInterval: '1s' } });
     await this.#backups.untilSummary(({ proof }) => proof?.state === 'Proven');
     await this.#untilQuiet();
     this.#wholeBytes = this.#uploads.take().restic / DOCUMENTS;
