@@ -13,8 +13,9 @@ import { installMongoTools } from '../test/support/migration/install.ts';
 import { MONGODB_7 } from '../test/support/mongodb.ts';
 import { clone } from '../test/support/restores.ts';
 import { resticProcesses } from '../test/support/snapshots.ts';
-import { type BenchResult, compared, cpuMillis, cpuMillisWithChildren, load, sleep } from './lib.ts';
+import { type BenchResult, compared, cpuMillis, load, sleep } from './lib.ts';
 import {
+  agentCpu,
   DOCUMENTS,
   insertOrders,
   loadOrders,
@@ -51,6 +52,7 @@ interface Day {
   readonly dayCpu: Millis;
   /** That of the agent, its programs and the member. */
   readonly nightCpu: Millis;
+  /** At night, which includes the merges of the day's oplog. */
   readonly uploaded: Readonly<Record<'restic' | 'oplog', Bytes>>;
   /** The oplog of the day, as it is stored. */
   readonly oplogBytes: Bytes;
@@ -119,7 +121,7 @@ class Trial {
   }
 
   readonly #flush = (): Promise<unknown> => this.#database.command({ fsync: 1 });
-  readonly #agentCpu = (): Millis => cpuMillisWithChildren(this.#clock.stack.agents.get('local')?.pid ?? 0);
+  readonly #agentCpu = (): Millis => agentCpu(this.#clock.stack);
 
   async #memberCpu(): Promise<Millis> {
     return cpuMillis(this.#database.pidOf(await this.#database.member({})) ?? 0);
@@ -147,7 +149,7 @@ class Trial {
   }
 
   async #day(workload: string): Promise<Day> {
-    const [began, before] = [this.#agentCpu(), this.#uploads.scan()];
+    const began = this.#agentCpu();
     await this.#withOrders(async (orders) => {
       for (let part = 0; part < PARTS; part++) {
         this.#count = await WORKLOADS[workload]!(orders, this.#count);
@@ -161,7 +163,7 @@ class Trial {
     const [dusk, member, oplogBytes] = [
       this.#agentCpu(),
       await this.#memberCpu(),
-      this.#uploads.scan() - before,
+      this.#uploads.take().oplog,
     ];
     const kind = await this.#clock.passNight(this.#database);
     await this.#untilQuiet();
@@ -202,7 +204,7 @@ class Trial {
       ((WINDOW + 1) * (peer.bytes + oplog)) / MIB,
       options,
     );
-    const uploaded = daily(({ uploaded }) => uploaded.restic + uploaded.oplog);
+    const uploaded = oplog + daily(({ uploaded }) => uploaded.restic + uploaded.oplog);
     yield compared(
       `${workload}: uploaded in a month`,
       (MONTH * uploaded) / MIB,

@@ -1,5 +1,6 @@
 /** Orders of 1 KiB with text and three secondary indexes, which compress as ordinary documents do. The same size gives the same orders. */
 import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { type Collection, MongoClient } from 'mongodb';
 import { makeRng } from '../src/base/rng.ts';
@@ -7,7 +8,8 @@ import { type Bytes, KIB, MIB, MINUTE, type Millis, SECOND } from '../src/base/u
 import type { MemberStatus } from '../src/model/kinds/mongodbStatus.ts';
 import type { Database, Fields } from '../test/support/database.ts';
 import { keysBelow } from '../test/support/keyfiles.ts';
-import { until } from './lib.ts';
+import { commandOf, type Stack } from '../test/support/stack.ts';
+import { cpuMillis, cpuMillisWithChildren, until } from './lib.ts';
 import { note, type Order } from './snapshot.part.ts';
 
 export const MEGABYTES: number = Number(process.env['BELAY_BENCH_MEGABYTES'] ?? 1024);
@@ -111,6 +113,14 @@ export const updateOrders = (
       },
     })),
   );
+
+/** The CPU time of the agent and its programs, without the members. One program, which writes to a directory storage, keeps running. */
+export function agentCpu({ agents }: Stack): Millis {
+  const agent = agents.get('local')?.pid ?? 0;
+  const children = readFileSync(`/proc/${agent}/task/${agent}/children`, 'utf8').split(' ').map(Number);
+  const workers = children.filter((pid) => commandOf(pid).join().includes('fileWorker'));
+  return workers.reduce((sum, pid) => sum + cpuMillis(pid), cpuMillisWithChildren(agent));
+}
 
 /** Runs a shell pipeline, and returns the size of its output and the CPU time of its programs. */
 export async function pipeline(command: string, env = {}): Promise<{ bytes: Bytes; cpu: Millis }> {

@@ -15,8 +15,8 @@ import { MemberDisk } from '../test/support/memberDisk.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';
 import { SNAPSHOT } from '../test/support/snapshots.ts';
 import { VERSION } from './build.part.ts';
-import { type BenchResult, compared, cpuMillisWithChildren, load, sleep } from './lib.ts';
-import { DOCUMENTS, loadOrders, MEGABYTES, MONGOD, pipeline, updateOrders } from './orders.part.ts';
+import { type BenchResult, compared, load, sleep } from './lib.ts';
+import { agentCpu, DOCUMENTS, loadOrders, MEGABYTES, MONGOD, pipeline, updateOrders } from './orders.part.ts';
 import { underUpdates, type Writes } from './scatteredUpdates.part.ts';
 import { note, type Order } from './snapshot.part.ts';
 
@@ -53,10 +53,9 @@ async function sample(database: Database, take: () => Promise<string>): Promise<
     updateOrders(client.db('shop').collection<Order>('orders'), [0, DOCUMENTS], Math.round(DOCUMENTS / 100)),
   );
   await database.commandOnEach({ fsync: 1 });
-  const agent = database.stack.agents.get('local')?.pid ?? 0;
-  let [backup, cpu] = ['', -cpuMillisWithChildren(agent)];
+  let [backup, cpu] = ['', -agentCpu(database.stack)];
   const writes = await updating(database, async () => (backup = await take()));
-  cpu += cpuMillisWithChildren(agent);
+  cpu += agentCpu(database.stack);
   const { snapshot, message } = await new Backups(database).finished(backup);
   if (snapshot === undefined) throw new Error(`${backup}: ${message}`);
   note(JSON.stringify({ ...snapshot, id: undefined, path: undefined, ...writes, cpu, load: load() }));
