@@ -62,9 +62,12 @@ export async function insertOrders(orders: Collection<Order>, first: number, cou
 
 /** Gives the oplog's file the size that it has on a member without a bulk load. No system user may compact it. */
 async function shrinkOplog(database: Database, member: MemberStatus): Promise<void> {
+  const { stack } = database;
+  // The agent's disk may be in another mount namespace.
+  const [password = ''] = keysBelow(`/proc/${stack.agents.get('local')?.pid}/root${stack.agentDir()}`);
   await using client = await MongoClient.connect(`mongodb://${member.host}:${member.port}`, {
     directConnection: true,
-    auth: { username: '__system', password: keysBelow(database.stack.dir)[0] ?? '' },
+    auth: { username: '__system', password },
     authSource: 'local',
     tls: true,
     ca: (await database.login()).caPem,
