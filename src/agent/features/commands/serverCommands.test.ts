@@ -30,7 +30,7 @@ function at(replies: Replies, ownsPort = true, product = 'mongod') {
   const client = {
     db: (name: string) => ({ client, command: (command: Document) => answer(name, command) }),
   };
-  const clients = { get: () => client, clear: () => {} } as unknown as ClientPool;
+  const clients = { get: () => client, clear: () => {}, discard: () => {} } as unknown as ClientPool;
   const config = { product, port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
   const context = { config, features: {} as never, clients, ownsPort: () => ownsPort };
   const options = { timeoutMillis: 15_000, signal: new AbortController().signal, clock: manualClock() };
