@@ -35,6 +35,7 @@ export interface Hooks {
   readonly underLock?: (attempt: number) => Promise<unknown>;
   readonly inPause?: (attempt: number) => Promise<unknown>;
   readonly afterRead?: (attempt: number) => Promise<unknown>;
+  readonly progress?: (activity: string) => unknown;
 }
 
 export interface Taken {
@@ -184,7 +185,7 @@ export class OnlineSet {
       entry: () => ({ request: { startedAt: Date.now() }, mayLock: true }),
       archives: () => [],
       save: nothing,
-      progress: nothing,
+      progress: hooks.progress ?? nothing,
     };
     const { backup } = await takeSnapshot(context as never, {
       kind: 'snapshot',

@@ -105,7 +105,7 @@ test('a dropped collection is found, and comes back in a clone and in place', as
   };
   await expectAccounts();
   await copy.operate({ type: 'RotateUsers' });
-  const again = ['--backup', items[0].backup, ...position, '--yes'];
+  const again = ['--backup', items[0].backup, ...position, '--users', '--yes'];
   await stack.run('restore', 'create', 'copy', ...again);
   await expectAccounts();
   await stack.run('delete', 'mongodb', 'copy', '--yes');

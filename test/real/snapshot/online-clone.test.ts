@@ -131,11 +131,13 @@ test('checkpoints under the lock, and a transaction that is open before it, spoi
   const session = db.client.startSession();
   session.startTransaction();
   await db.rows.insertOne({ n: -1 }, { session });
+  const activities: string[] = [];
   const taken = db.take(0, {
+    progress: (activity) => activities.push(activity),
     underLock: () => db.command(0, { fsync: 1 }),
     inPause: () => db.scatter().then(() => db.scatter()),
   });
-  await expect.poll(() => db.set.log(db.set.member(0)), PATIENT).toMatch(/Fsync timed out/);
+  await expect.poll(() => activities.join('\n'), PATIENT).toMatch(/transaction.* is in the way/);
   // This write would queue behind a lock that waits for the transaction.
   await db.scatter();
   await session.commitTransaction().finally(() => session.endSession());
