@@ -35,6 +35,14 @@ const write = (_id: number, options: { session?: ClientSession } = {}): Promise<
     .insertOne({ _id }, { ...options, writeConcern: { w: 'majority' } });
 const userIsReady = (): Promise<unknown> => stack.untilPhase('shop-app', 'Ready', 'default', 'mongodbusers');
 
+async function applyUser(): Promise<void> {
+  const { spec, ...document } = user('shop');
+  await stack.apply({
+    ...document,
+    spec: { ...(spec as object), passwordSecretKeyRef: { name: 'app', key: 'password' } },
+  });
+}
+
 async function deleteDatabase(): Promise<void> {
   await stack.run('delete', 'mongodb', 'shop', '--accept-loss', 'writes', '--yes');
   await stack.untilGone('shop');
@@ -69,11 +77,7 @@ beforeAll(async () => {
     metadata: { name: 'app' },
     stringData: { password: 'of-the-application' },
   });
-  const { spec, ...document } = user('shop');
-  await stack.apply({
-    ...document,
-    spec: { ...(spec as object), passwordSecretKeyRef: { name: 'app', key: 'password' } },
-  });
+  await applyUser();
   withoutDatabase = await takeStateBackup(stack, 'without-database');
   db = new Database(stack, 'shop', { ...SPEC, ...windowPolicy() });
   await db.change({});
@@ -110,6 +114,7 @@ test('after a deletion and a clone, by a control plane that knows only the stora
 test('after the database is created again, empty and without backups', async () => {
   await deleteDatabase();
   db = new Database(stack, 'shop', SPEC);
+  await applyUser();
   await db.change({});
   await userIsReady();
   await write(5);
@@ -126,6 +131,7 @@ test('the status asks for a restart if a clock was ahead, and the new database l
   // Nothing shows when the agent has read the member's status again.
   await sleep(2 * STATUS_CAP);
   await deleteDatabase();
+  await applyUser();
   await db.change({});
   await userIsReady();
   await expect(write(7, { session })).rejects.toMatchObject({ codeName: 'KeyNotFound' });
