@@ -364,6 +364,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['core/display/', 'progress, errors of documents and JSONPath'],
     ['core/jobs.ts', 'creating and following backups, restores and rehearsals'],
     ['core/command.ts', 'the class that declares commands'],
+    ['core/conventions.ts', 'the options and output that every command gets for scripts'],
     ['features/preview/', 'plan'],
     ['features/maintenance/', 'maintenance'],
     ['features/rehearsals/', 'rehearse'],

@@ -75,7 +75,7 @@ test('no command that only prints or plans writes to the store or a storage', as
   )) {
     const given = (ARGUMENTS[command] ?? 'shop').replace('BACKUP', backup);
     const requests: string[] = [];
-    const { code, err } = await rig.belay(`${command} -n a ${given}`.split(' '), {
+    const { code, out, err } = await rig.belay(`${command} -n a ${given}`.split(' '), {
       stdin: CHANGES.map((each) => JSON.stringify(each)).join('\n---\n'),
       fetch: (url, options) => {
         requests.push(String(url));
@@ -84,8 +84,12 @@ test('no command that only prints or plans writes to the store or a storage', as
     });
     // A plan may say that the change is refused, but the command must get as far as asking for it.
     expect
-      .soft(code === 0 || requests.some((url) => /dryRun=plan|failover-plan/.test(url)), `${command}: ${err}`)
+      .soft(
+        [0, 10].includes(code) || requests.some((url) => /dryRun=plan|failover-plan/.test(url)),
+        `${command}: ${err}`,
+      )
       .toBe(true);
+    if (command.endsWith('plan') && code === 0) expect.soft(out, command).toMatch(/nothing to do|^$/);
     expect(await contentOf(rig), command).toEqual(before);
   }
 });

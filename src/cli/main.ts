@@ -1,6 +1,8 @@
 /** The CLI's entry point. It turns errors into messages and exit codes. */
-import type { BelayError } from '../base/error.ts';
+import { CommanderError } from 'commander';
+import { type BelayError, usage } from '../base/error.ts';
 import { helpWords, refuseTriedWord } from './core/command.ts';
+import { jsonOnly, wantsJson } from './core/conventions.ts';
 import { asFailure } from './core/display/failures.ts';
 import { EXIT, Exit, exitCodeFor } from './core/exit.ts';
 import { type Io, realIo } from './core/io.ts';
@@ -10,7 +12,9 @@ import { buildProgram, shortHelp } from './program.ts';
 
 /** Returns the exit code. Never throws. */
 export async function run(argv: readonly string[], io: Io): Promise<number> {
-  const program = buildProgram(ownVersion(), io);
+  const json = wantsJson(argv) ? jsonOnly(io) : undefined;
+  // The help stays text. A usage error is printed below as JSON instead.
+  const program = buildProgram(ownVersion(), json?.io ?? io, json ? { ...io, err: () => {} } : io);
   if (argv.length === 0) {
     io.out(shortHelp(program));
     return EXIT.done;
@@ -18,25 +22,32 @@ export async function run(argv: readonly string[], io: Io): Promise<number> {
   try {
     refuseTriedWord(argv[0]);
     await program.parseAsync(helpWords(program, argv) as string[], { from: 'user' });
+    json?.finish();
     return EXIT.done;
   } catch (failure) {
-    if (failure instanceof Exit) return failure.code;
-    const { code, exitCode } = failure as { readonly code?: unknown; readonly exitCode?: number };
-    if (typeof code === 'string' && code.startsWith('commander.'))
-      return exitCode === 0 ? EXIT.done : EXIT.usage;
-    const error = asFailure(failure);
-    printError(error, argv, io);
+    if (failure instanceof Exit) {
+      json?.finish();
+      return failure.code;
+    }
+    const isUsage = failure instanceof CommanderError;
+    if (isUsage && failure.exitCode === 0) return EXIT.done;
+    if (isUsage && json === undefined) return EXIT.usage;
+    const error = isUsage ? usageError(failure) : asFailure(failure);
+    printError(error, json !== undefined, io);
     return exitCodeFor(error.code);
   }
 }
 
-/** Prints the error's code, message and fix, as JSON under `-o json`. */
-function printError(error: BelayError, argv: readonly string[], io: Io): void {
-  const { code, message, fix, problems, losses } = error;
-  const json = argv.some(
-    (word, at) =>
-      /^(-o|--output)=?json$/.test(word) || (/^(-o|--output)$/.test(word) && argv[at + 1] === 'json'),
+/** For a group without a subcommand, Commander prints the help and has no message. */
+const usageError = ({ code, message }: CommanderError): BelayError =>
+  usage(
+    code === 'commander.help' ? 'a subcommand is missing' : message.replace(/^error: /, ''),
+    'run the command with --help',
   );
+
+/** Prints the error's code, message and fix. */
+function printError(error: BelayError, json: boolean, io: Io): void {
+  const { code, message, fix, problems, losses } = error;
   if (json) {
     io.err(`${inBlock(JSON.stringify({ code, detail: message, fix, errors: problems, losses }))}\n`);
     return;

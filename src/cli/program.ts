@@ -2,6 +2,7 @@
 
 import { Command, Help } from 'commander';
 import { CliCommand, COMMON } from './core/command.ts';
+import { addScriptOptions } from './core/conventions.ts';
 import { type Io, realIo } from './core/io.ts';
 import { accessCommands, tokenCommands } from './features/access/definitions.ts';
 import { backupCommands, restoreCommands } from './features/backups/definitions.ts';
@@ -163,7 +164,8 @@ export function shortHelp(program: Command): string {
 const helpCommand = (): Command =>
   new Command('help').argument('[command]').description('show help for a command');
 
-export function buildProgram(version: string, io: Io = realIo()): Command {
+/** Commander prints the help and the usage errors to `helpIo`. */
+export function buildProgram(version: string, io: Io = realIo(), helpIo: Io = io): Command {
   const program = new CliCommand('belay', io)
     .commonOptions()
     .description('Deploy and manage MongoDB databases from declarative YAML.')
@@ -171,12 +173,13 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
     .showSuggestionAfterError(true)
     .showHelpAfterError(`(${TOP_HINT})`)
     .enablePositionalOptions()
-    .configureOutput({ writeOut: io.out, writeErr: io.err })
+    .configureOutput({ writeOut: helpIo.out, writeErr: helpIo.err })
     .configureHelp({ helpWidth: 100, ...HELP })
     .addHelpCommand(helpCommand())
     .addHelpText('after', FOOTER)
     .exitOverride();
   for (const define of DEFINITIONS) define(program);
+  addScriptOptions(program);
   for (const group of program.commands) addHelpHints(group);
   return program;
 }
@@ -220,5 +223,5 @@ const HELP: Partial<Help> = {
 
 const FOOTER = `
 All commands accept -n NAMESPACE, -o table|wide|json|yaml|name|jsonpath=TEMPLATE, --server URL,
---token TOKEN, --ca-file FILE, --no-color and -q, before or after the command.
+--token TOKEN, --ca-file FILE, --no-color, -q and --yes, before or after the command.
 belay COMMAND --help explains a command, and belay --version prints the version.`;

@@ -73,7 +73,8 @@ async function failOverAndBack(): Promise<void> {
   const abandonedAt = await untilOffered();
   await killNode('n3');
   await startNode('n2');
-  const plan = (): Promise<string> => belay.cli('site', 'failover', 'a', '--plan');
+  const plan = (): Promise<string> =>
+    belay.kubectl('exec', 'belay-server-0', '--', 'sh', '-c', 'belay site failover a --plan || true');
   await until('the plan', async () => (await plan()).includes('ledger is forced'), LIMIT);
   await follow(belay, 'ledger', 'ForceReconfig');
   await belay.patch('mdb/ledger', { spec: { sites: [b, a] } });

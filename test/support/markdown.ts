@@ -52,7 +52,9 @@ function commandsOfBlock(lines: readonly string[], first: number): readonly Show
       continue;
     }
     const [, text = '', exit = '0', repeat] =
-      /^\$ (.*?)(?:\s+# (?:exit (\d+|any)|(repeat until)).*)?$/.exec(line) ?? [];
+      /^\$ (.*?)(?:\s+# (?=exit (?:\d|any)|repeat until)(?:exit (\d+|any),? ?)?(repeat until)?.*)?$/.exec(
+        line,
+      ) ?? [];
     commands.push({
       line: first + index,
       text,

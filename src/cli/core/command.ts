@@ -4,6 +4,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { usage } from '../../base/error.ts';
 import { isLossKind, LOSS_KINDS, type LossKind } from '../../base/lossKinds.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
+import { EXIT, Exit } from './exit.ts';
 import type { Io } from './io.ts';
 import { type Action, type Options, timeOption } from './options.ts';
 
@@ -68,7 +69,10 @@ export class CliCommand extends Command {
     return this.addHelpText('after', `\nExamples:\n${lines.map((line) => `  ${line}`).join('\n')}`);
   }
 
-  /** Sets the action of a subcommand, which receives a context built from the common options. */
+  /**
+   * Sets the action of a subcommand, which receives a context built from the common options. With `--plan`, the
+   * command exits with 10, unless the action ends with another code, such as that of `noChanges`.
+   */
   run(action: Action): this {
     return this.action(async (...received: unknown[]) => {
       const options = optionsOf(this);
@@ -84,6 +88,7 @@ export class CliCommand extends Command {
           context.output.replace(JSONPATH, ''),
         );
       await action(context, options as never, ...words);
+      if (options['plan'] === true) throw new Exit(EXIT.changes);
     });
   }
 }

@@ -18,6 +18,9 @@ export class Exit extends Error {
   }
 }
 
+/** Ends a plan that has nothing to do. */
+export const noChanges = (): Exit => new Exit(EXIT.done);
+
 /** The error codes of failed validation, safety and permission checks. */
 const REFUSALS: ReadonlySet<string> = new Set([
   'Invalid',

@@ -21,7 +21,6 @@ import {
 import { hasEnded, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
 import { databaseKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { sameKindOfDomain } from '../../mongodb/plan/core/failureDomains.ts';
-import { operationIdle } from '../../mongodb/plan/lifecycle/removal/suspension.ts';
 import { operationRefusal } from '../../mongodb/plan/operations.ts';
 import type { ApiDeps } from '../deps.ts';
 import { invalid } from './admission.ts';
@@ -79,7 +78,7 @@ export async function admitOperation(deps: ApiDeps, document: unknown): Promise<
   const problems = await hostProblems(deps, operation);
   if (problems.length > 0) throw invalid(document, problems);
   const scene = await sceneOf(deps, cluster);
-  const never = operationRefusal(scene, requestOf(object)) ?? operationIdle(scene, requestOf(object));
+  const never = operationRefusal(scene, requestOf(object));
   if (never !== null) throw refused(`${operation.spec.type} of ${key.name}: ${never}`);
   return { operation, cluster };
 }

@@ -47,7 +47,7 @@ test('A15.1 a drain keeps a member that required spreading has no other host for
 
 test('a plan and an unconfirmed drain change nothing', async () => {
   await setZone('db2', 'b');
-  expect(await drain('--plan')).toMatchObject({ code: 0, out: expect.stringContaining('db2') });
+  expect(await drain('--plan')).toMatchObject({ code: 10, out: expect.stringContaining('db2') });
   expect((await drain()).err).toContain('add --yes');
   expect(await hostSpec()).toMatchObject({ unschedulable: false });
 });

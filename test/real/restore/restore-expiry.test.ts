@@ -87,8 +87,8 @@ test('the documents of a snapshot stay, also after a crash, until expiry is resu
   await expectPaused(db);
   await resume(db);
   expect(await stack.belay(['resume-expiry', 'orders'])).toMatchObject({
-    code: 4,
-    err: expect.stringContaining('expiry is not paused'),
+    code: 0,
+    out: expect.stringContaining('expiry is not paused'),
   });
 });
 

@@ -126,9 +126,10 @@ describe.each(Object.entries(SHAPES))('%s', (_, shape) => {
       ).length;
     };
     expect(await stolenCursors()).toBeGreaterThanOrEqual(servers.length);
-    expect(await stack.run('lock-out', '--user', 'shop-laptop', '--plan')).toContain(
-      'would get a new password',
-    );
+    expect(await stack.belay(['lock-out', '--user', 'shop-laptop', '--plan'])).toMatchObject({
+      code: 10,
+      out: expect.stringContaining('would get a new password'),
+    });
     expect(await readAll(idle)).toEqual(everywhere('ok'));
 
     await withoutErrorsForOthers(async () => {

@@ -70,6 +70,7 @@ export function backupCommands(program: CliCommand): void {
     .waits(FINISH, '5m')
     .option('--of-deleted <database>', 'delete all backups of the deleted databases with this name')
     .option('--keep-backups', 'delete only the objects and leave the files on the storage')
+    .option('--ignore-not-found', 'succeed although a named backup does not exist')
     .option('-y, --yes', 'skip the confirmation prompt')
     .acceptsLosses('restorable-times')
     .run(action('deleteBackups'));

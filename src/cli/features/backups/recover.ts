@@ -13,7 +13,7 @@ import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { applicationChanges } from '../../../mongodb/plan/protection/recovery/applications.ts';
 import { earlierRecovery } from '../../../mongodb/plan/protection/recovery/origin.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
-import { type Context, inform, printResult, warn } from '../../core/context.ts';
+import { type Context, inform, printResult, structured, warn } from '../../core/context.ts';
 import { readDocuments, refuse } from '../../core/display/reports.ts';
 import { inApplyOrder } from '../../core/input/batchReferences.ts';
 import { acceptLossQuery } from '../../core/input/losses.ts';
@@ -138,7 +138,7 @@ export async function recover(context: Context, options: RecoverOptions, name: s
         : `the spec is that of ${declared.file}, and not the recorded one`,
     );
   for (const note of recovery.notes) warn(context, note);
-  if (print) return terminal.out(await asText(recovery.document, 'yaml'));
+  if (print) return terminal.out(await asText(recovery.document, structured(context) ?? 'yaml'));
   await report(context, options, name, recovery);
 }
 

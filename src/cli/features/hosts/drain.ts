@@ -8,7 +8,7 @@ import type { OperationSpec } from '../../../model/index.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, inform, printResult } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
+import { EXIT, Exit, noChanges } from '../../core/exit.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { inLine } from '../../core/output.ts';
 import { followed, hasEnded, outcome } from '../operations/commands.ts';
@@ -45,8 +45,11 @@ export async function drain(
   const plans: Report[] = [];
   for (const resident of await residentsOf(context, host))
     plans.push(await reported(resident, preview(context, host, resident)));
-  if (options.plan)
-    return finish(context, name, plans, `${formatCount(plans.length, 'member')} on host ${name}`);
+  if (options.plan) {
+    await finish(context, name, plans, `${formatCount(plans.length, 'member')} on host ${name}`);
+    if (plans.length === 0 && host.spec.unschedulable) throw noChanges();
+    return;
+  }
   for (const plan of plans) inform(context, textOf(plan));
   if (!options.yes && plans.length > 0)
     await confirm(

@@ -57,7 +57,7 @@ test('a token locks itself out, also if it is given before the command', async (
 
 test('a plan, a missing name and the value of a token change nothing', async () => {
   for (const [words, code] of [
-    [['--token', laptop.id, '--replace-secrets', '--plan'], 0],
+    [['--token', laptop.id, '--replace-secrets', '--plan'], 10],
     [[], 2],
     [['--user', 'orders-app', '--replace-secrets'], 2],
     [['--user', 'orders-app', '--token', laptop.token], 2],

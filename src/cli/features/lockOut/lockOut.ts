@@ -7,7 +7,7 @@ import { usage } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
 import { type Context, inform, printData, structured } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
+import { EXIT, Exit, noChanges } from '../../core/exit.ts';
 import type { WaitOptions } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
 import { followed, outcome } from '../operations/commands.ts';
@@ -17,6 +17,7 @@ interface LockOutOptions extends WaitOptions {
   readonly tokens: readonly string[];
   readonly replaceSecrets?: boolean;
   readonly plan?: boolean;
+  readonly yes?: boolean;
 }
 
 /** Every other command authenticates with `--token`, so a token's value must not be taken for one to revoke. */
@@ -59,7 +60,9 @@ export async function lockOut(context: Context, options: LockOutOptions): Promis
     user !== undefined && !users.some((locked) => locked.namespace === namespace && locked.id === user);
   const left = result.tokens.flatMap(({ secrets }) => secrets).filter(isLeft).length;
   const question = `Replace ${formatCount(left, 'password')}, and end the connections of those users?`;
-  if (left > 0 && !plan && !isSelf && !structured(context) && (await io.ask?.(question))) {
+  // Only --replace-secrets replaces passwords without a question.
+  const asks = left > 0 && !plan && !isSelf && !options.yes && !structured(context);
+  if (asks && (await io.ask?.(question))) {
     const replaced = (await send([], true)).users;
     print(replaced.flatMap((user) => userLines(user, false)));
     users = [...users, ...replaced];
@@ -75,7 +78,11 @@ export async function lockOut(context: Context, options: LockOutOptions): Promis
       `to replace ${formatCount(left, 'password')} and end the connections of those users: ${again}`,
     );
   }
-  if (plan) return inform(context, 'nothing was changed');
+  if (plan) {
+    inform(context, 'nothing was changed');
+    if (users.length === 0 && result.tokens.every(({ wasRevoked }) => wasRevoked)) throw noChanges();
+    return;
+  }
   if (isSelf) inform(context, 'this was your own token, so further commands need another one');
   const isRotated = isSelf || !options.wait || (await awaitRotations(context, users, options, print));
   if (users.some(({ unconfirmed }) => unconfirmed.length > 0)) {

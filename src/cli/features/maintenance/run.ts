@@ -9,7 +9,7 @@ import type { ActionRow, NodeRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, hasCode, ignoring } from '../../../base/error.ts';
 import { formatDuration, formatLimit, type Millis, SECOND } from '../../../base/units.ts';
-import type { Context } from '../../core/context.ts';
+import { type Context, printResult } from '../../core/context.ts';
 import { makePainter } from '../../core/display/progress.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { send, type TaskRequest } from './commands.ts';
@@ -47,7 +47,11 @@ export async function run(context: Context, command: readonly string[], options:
     throw new Exit(EXIT.interrupted);
   }
   const bad = failed.length === 0 ? '' : `, failed: ${failed.join(', ')}`;
-  context.terminal.out(`${done} of ${total} done${bad}${rest}`);
+  await printResult(
+    context,
+    { done, total, failed, notStarted: left },
+    `${done} of ${total} done${bad}${rest}`,
+  );
   if (failed.length + left.length > 0) throw new Exit(EXIT.failed);
 }
 

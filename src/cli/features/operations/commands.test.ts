@@ -98,9 +98,7 @@ test('A13.1 --no-wait prints how to wait and cancel; cancel stops it; wait exits
   });
   expect((await cli.belay(['wait', 'operation', name])).code).toBe(1);
   expect((await cli.belay(['wait', 'operation', name, '--for', 'cancelled'])).code).toBe(0);
-  const twice = await cli.belay(['cancel', name]);
-  expect(twice.code).toBe(4);
-  expect(twice.err).toContain(`${name} has ended: Cancelled`);
+  expect(await cli.belay(['cancel', name])).toMatchObject({ code: 0, out: stopped.out });
 });
 
 test('A13.1 cancel does not wait for an operation that cannot stop safely', () => {
@@ -147,9 +145,6 @@ test('a refused operation exits with 4, and each subcommand requests its own typ
   expect((await cli.belay(['rotate', 'keys', 'orders'])).code).toBe(2);
   expect((await cli.belay(['wait', 'mongodb', 'orders'])).code).toBe(2);
   expect((await cli.belay(['wait', 'operation', 'x', '--for', 'Ready'])).code).toBe(2);
-  const awake = await cli.belay(['resume', 'orders']);
-  expect([awake.code, awake.out]).toEqual([4, '']);
-  expect(awake.err).toContain('Resume of orders: the cluster is not suspended');
   const off = await cli.belay(['balancer', 'off', 'orders']);
   expect(off.code).toBe(4);
   expect(off.err).toContain('StopBalancer of orders: only a sharded cluster has a balancer');

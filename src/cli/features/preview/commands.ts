@@ -11,7 +11,7 @@ import {
   syntaxReports,
   warningsOf,
 } from '../../core/display/reports.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
+import { EXIT, Exit, noChanges } from '../../core/exit.ts';
 import { dryRunBody, unresolved } from '../../core/input/batchReferences.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { readSources } from '../../core/input/documents.ts';
@@ -73,8 +73,8 @@ export async function showPlans(
 ): Promise<void> {
   await print(context, plans);
   if (refused || plans.some((a) => a.refusals.length > 0)) throw new Exit(EXIT.refused);
-  if (plans.some((a) => a.steps.length + a.changes.length + (a.waits ?? []).length > 0))
-    throw new Exit(EXIT.changes);
+  const hasWork = plans.some((a) => a.steps.length + a.changes.length + (a.waits ?? []).length > 0);
+  throw hasWork ? new Exit(EXIT.changes) : noChanges();
 }
 
 async function print(context: Context, plans: readonly PlanAnswer[]): Promise<void> {

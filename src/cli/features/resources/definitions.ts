@@ -96,6 +96,7 @@ export function deleteCommand(program: CliCommand): void {
       ]),
     )
     .option('--keep-volumes', 'remove the processes but keep data and credentials')
+    .option('--ignore-not-found', 'succeed although an object does not exist')
     .option('-y, --yes', 'skip the confirmation prompt')
     .acceptsLosses('writes', 'restorable-times', 'undo')
     .waits('the deletion to finish', '5m')

@@ -7,7 +7,16 @@ import { credentialsSecretOf } from '../../../model/kinds/storageTypes.ts';
 import { textAt, valueAt } from '../../../model/schema/paths.ts';
 import { listed } from '../../../mongodb/plan/preview/lostTime.ts';
 import { getObject, hasKind, locate } from '../../core/connection/client.ts';
-import { type ApiKind, type Context, inform, kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
+import {
+  type ApiKind,
+  type Context,
+  inform,
+  kindOf,
+  namespaceFor,
+  printData,
+  structured,
+  targetsOf,
+} from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { statusOf } from '../../core/display/status.ts';
@@ -32,6 +41,7 @@ interface DeleteOptions extends WaitOptions, LossOptions {
   readonly keepVolumes?: boolean;
   readonly keepBackups?: boolean;
   readonly deleteBackups?: boolean;
+  readonly ignoreNotFound?: boolean;
   /** Delete what these files declare. */
   readonly filename?: readonly string[];
 }
@@ -42,6 +52,21 @@ interface Target {
   readonly name: string;
 }
 
+/** What became of one object. `-o json` prints a list of these. */
+interface Result {
+  readonly kind: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly outcome: keyof typeof OUTCOMES | 'Kept' | 'NotFound';
+}
+
+const OUTCOMES = {
+  Deleted: 'deleted',
+  Deleting: 'is being deleted',
+  Suspended: 'suspended: volumes, credentials and certificates are kept; apply the same file again to resume',
+  Suspending: 'is being suspended',
+} as const;
+
 /** `belay delete KIND NAME…` or `-f FILE`. Deleting data needs a confirmation. */
 export async function remove(
   context: Context,
@@ -49,14 +74,37 @@ export async function remove(
   options: DeleteOptions,
 ): Promise<void> {
   const { filename: files = [] } = options;
-  const targets = files.length > 0 ? await fromFiles(context, files) : await fromWords(context, words);
+  const named = files.length > 0 ? await fromFiles(context, files) : await fromWords(context, words);
   if (files.length > 0 && words.length > 0) throw usage('specify names or files, not both');
-  // Nothing is deleted unless all the objects exist.
-  const objects: ApiObject[] = [];
-  for (const { kind, namespace, name } of targets)
-    objects.push(await getObject(context.client, kind.plural, kind.namespaced ? namespace : null, name));
+  // Without --ignore-not-found, nothing is deleted unless all the objects exist.
+  const found = new Map<Target, ApiObject>();
+  for (const target of named) {
+    const { kind, namespace, name } = target;
+    const read = getObject(context.client, kind.plural, kind.namespaced ? namespace : null, name);
+    const object = await (options.ignoreNotFound ? read.catch(ignoring('NotFound')) : read);
+    if (object) found.set(target, object);
+  }
+  const outcomes = found.size === 0 ? undefined : await removeFound(context, found, options);
+  const results = named.map(
+    (target): Result => ({
+      ...target,
+      kind: target.kind.kind,
+      outcome: outcomes?.get(target) ?? (found.has(target) ? 'Kept' : 'NotFound'),
+    }),
+  );
+  if (structured(context)) await printData(context, results);
+}
+
+/** Returns the outcome of each object that was not kept. */
+async function removeFound(
+  context: Context,
+  found: ReadonlyMap<Target, ApiObject>,
+  options: DeleteOptions,
+): Promise<ReadonlyMap<Target, Result['outcome']>> {
+  const [targets, objects] = [[...found.keys()], [...found.values()]];
   const databases = objects.filter((object) => hasKind(object, 'MongoDB'));
-  if (options.deleteBackups && databases.length === 0)
+  // With --ignore-not-found, a repeated command may find only the other objects of its files.
+  if (options.deleteBackups && databases.length === 0 && !options.ignoreNotFound)
     throw usage('--delete-backups applies only to databases');
   const backups = await backupsOf(context, databases);
   const recoverable =
@@ -78,7 +126,8 @@ export async function remove(
   const unneeded = targets.filter((_, index) => !kept.some((object) => object === objects[index]));
   // A snapshot cannot go before the continuations that need it.
   const isContinuation = (target: Target): boolean =>
-    valueAt(objects[targets.indexOf(target)], ['status', 'continues']) !== undefined;
+    valueAt(found.get(target), ['status', 'continues']) !== undefined;
+  const outcomes = new Map<Target, Result['outcome']>();
   for (const batch of batchesOf(unneeded)) {
     const requested: { readonly target: Target; readonly remaining: ApiObject | undefined }[] = [];
     for (const target of batch.toSorted((a, b) => Number(isContinuation(b)) - Number(isContinuation(a))))
@@ -86,9 +135,11 @@ export async function remove(
         target,
         remaining: await requestDeletion(context, target, { ...options, acceptLoss }),
       });
-    for (const { target, remaining } of requested) await awaitDeletion(context, target, remaining, options);
+    for (const { target, remaining } of requested)
+      outcomes.set(target, await awaitDeletion(context, target, remaining, options));
   }
   if (!context.quiet) for (const database of recoverable) await reportKeptBackups(context, database);
+  return outcomes;
 }
 
 /** A suspended database needs everything declared with it. Kept backups need their storages and credentials. */
@@ -153,7 +204,7 @@ async function confirmAll(
   backups: readonly ApiObject<'Backup'>[],
   options: DeleteOptions,
 ): Promise<LossOptions['acceptLoss']> {
-  if (options.keepBackups && !objects.some(({ kind }) => hasBackups(kind)))
+  if (options.keepBackups && !options.ignoreNotFound && !objects.some(({ kind }) => hasBackups(kind)))
     throw usage('--keep-backups applies only to databases and backups');
   // A suspension leaves the other objects alone.
   const deleted = options.keepVolumes ? objects.filter(({ kind }) => kind === 'MongoDB') : objects;
@@ -216,7 +267,7 @@ function requestDeletion(
   const { object, params } = locate(kind.plural, kind.namespaced ? namespace : null, name);
   const request = client.call(`DELETE ${object}`, { params, query: queryOf(kind.kind, options) });
   // A continuation may have gone with its snapshot.
-  return kind.kind === 'Backup'
+  return kind.kind === 'Backup' || options.ignoreNotFound
     ? request.catch(ignoring('NotFound')).then((each) => each ?? undefined)
     : request;
 }
@@ -226,7 +277,7 @@ async function awaitDeletion(
   { kind, name }: Target,
   remaining: ApiObject | undefined,
   options: DeleteOptions,
-): Promise<void> {
+): Promise<Result['outcome']> {
   const keep = options.keepVolumes === true;
   const reference = `${kind.plural}/${name}`;
   if (remaining !== undefined && options.wait) {
@@ -241,12 +292,9 @@ async function awaitDeletion(
       goal: `${keep ? 'suspension' : 'deletion'} of ${reference}`,
     });
   }
-  const line = `${reference} ${outcome(remaining !== undefined && !options.wait, keep)}`;
-  context.terminal.out(context.output === 'name' ? reference : line);
-}
-
-function outcome(inProgress: boolean, keep: boolean): string {
-  if (inProgress) return keep ? 'is being suspended' : 'is being deleted';
-  if (!keep) return 'deleted';
-  return 'suspended: volumes, credentials and certificates are kept; apply the same file again to resume';
+  const isPending = remaining !== undefined && !options.wait;
+  const outcome = keep ? (isPending ? 'Suspending' : 'Suspended') : isPending ? 'Deleting' : 'Deleted';
+  if (!structured(context))
+    context.terminal.out(context.output === 'name' ? reference : `${reference} ${OUTCOMES[outcome]}`);
+  return outcome;
 }

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
 import { DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
-import type { CliCommand } from '../../core/command.ts';
+import { type CliCommand, COMMON } from '../../core/command.ts';
 import type { Arguments } from './environmentFile.ts';
 
 /** The units set these, or take them from the environment because they can contain a secret. */
@@ -54,7 +54,7 @@ const givenTo = (command: CliCommand): Arguments =>
   new Map(
     command.options
       .filter((option) => command.getOptionValueSource(option.attributeName()) === 'cli')
-      .filter((option) => option.long !== '--tune-kernel')
+      .filter((option) => option.long !== '--tune-kernel' && option.helpGroupHeading !== COMMON)
       .map((option) => {
         const values = option.required
           ? [command.getOptionValue(option.attributeName())].flat().map(String)

@@ -1,6 +1,7 @@
 /** `belay site failover`: forces the replica sets that need it, and makes the site the last choice of every database. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ApiObject } from '../../../api/objects.ts';
 import type { DatabaseFailover, FailoverPlan, ReplicaSetFailover } from '../../../api/sites.ts';
 import { asBelayError, refused } from '../../../base/error.ts';
 import { judgeLosses, refuseLosses } from '../../../base/losses.ts';
@@ -8,12 +9,14 @@ import { formatList, MINUTE, type Millis, SECOND } from '../../../base/units.ts'
 import { lossesOf } from '../../../mongodb/plan/losses/losses.ts';
 import { getObject } from '../../core/connection/client.ts';
 import { type Context, inform, printData, structured } from '../../core/context.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
+import { EXIT, Exit, noChanges } from '../../core/exit.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import type { LossOptions } from '../../core/input/losses.ts';
 import { inLine } from '../../core/output.ts';
 import { requestOperation } from '../operations/commands.ts';
 import { apply } from '../resources/apply.ts';
+
+type Spec = ApiObject<'MongoDB'>['spec'];
 
 interface Options extends LossOptions {
   readonly plan?: boolean;
@@ -94,7 +97,23 @@ async function checkConsent(
     );
 }
 
-/** The primary then stays away from the site when it returns. The operator owns the spec of a database on Kubernetes. */
+/** `spec.sites` with the site last; null if it needs no change. The operator owns the spec of a database on Kubernetes. */
+function withSiteLast(spec: Spec, site: string): readonly { readonly name: string }[] | null {
+  const before = ('sites' in spec && spec.sites) || [];
+  const sites = before.toSorted((a, b) => Number(a.name === site) - Number(b.name === site));
+  return spec.kubernetes || sites.every((each, index) => each === before[index]) ? null : sites;
+}
+
+async function hasSteps({ client }: Context, { site, databases }: FailoverPlan): Promise<boolean> {
+  for (const database of databases) {
+    if (has(database, 'Force') || database.paused) return true;
+    const { spec } = await getObject(client, 'mongodb', database.namespace, database.name);
+    if (withSiteLast(spec, site) !== null) return true;
+  }
+  return false;
+}
+
+/** The primary then stays away from the site when it returns. */
 async function putLast(
   { client, terminal }: Context,
   database: DatabaseFailover,
@@ -103,9 +122,8 @@ async function putLast(
   const { namespace: ns, name } = database;
   const { spec } = await getObject(client, 'mongodb', ns, name);
   if (spec.paused) throw refused('it is paused', 'pass its current file with -f');
-  const before = ('sites' in spec && spec.sites) || [];
-  const sites = before.toSorted((a, b) => Number(a.name === site) - Number(b.name === site));
-  if (spec.kubernetes || sites.every((each, index) => each === before[index])) return;
+  const sites = withSiteLast(spec, site);
+  if (sites === null) return;
   await client.call('PATCH namespaces/{ns}/mongodb/{name}', {
     params: { ns, name },
     body: { spec: { sites } },
@@ -141,7 +159,11 @@ export async function failover(context: Context, site: string, options: Options)
   const plan = await settledPlan(context, site);
   if (structured(context)) await printData(context, plan);
   else print(context, plan);
-  if (options.plan) return;
+  if (options.plan) {
+    if (plan.databases.some((database) => has(database, 'Wait', 'Impossible'))) throw new Exit(EXIT.refused);
+    if (!(await hasSteps(context, plan))) throw noChanges();
+    return;
+  }
   await checkConsent(context, plan, options);
   // Only the plan is printed as data.
   const plain: Context = structured(context)

@@ -101,7 +101,7 @@ export async function requestCancel<Kind extends Cancellable>(
   return presentObject(object as StoredObject) as ApiObject<Kind>;
 }
 
-/** Throws `Refused` if the job has ended. */
+/** Throws `Refused` if the job has ended without being cancelled. */
 export const cancel = <Kind extends Cancellable>(
   deps: ApiDeps,
   key: ObjectKey<Kind>,
@@ -109,7 +109,7 @@ export const cancel = <Kind extends Cancellable>(
 ): Promise<ApiObject<Kind>> =>
   requestCancel(deps, key, by?.name ?? 'somebody', (job) => {
     if (job.kind === 'Operation') authorizeTarget(by, job);
-    if (isOpen(job)) return;
+    if (isOpen(job) || job.status?.state === 'Cancelled') return;
     if (job.kind === 'Operation') throw endedAlready(job);
     const noun = job.kind.toLowerCase();
     throw refused(

@@ -137,6 +137,7 @@ export async function planOperation(
   );
   const over = seen.state.ended.find((e) => e.uid === request.uid);
   const why = over === undefined ? (operationWait({ ...seen, desired, now }, request) ?? '') : '';
+  const isReached = over?.state === 'Succeeded' && over.startedAt === null;
   // An abort ends in the block AdoptionAborted, which is its goal.
   const aborted = operation.spec.type === 'AbortAdoption' && over?.state === 'Succeeded';
   const waits: DetailedPreview['waits'] =
@@ -148,7 +149,7 @@ export async function planOperation(
     about: `${operation.spec.type} of ${cluster.metadata.namespace}/${cluster.metadata.name}`,
     generation: { from: null, to: 1 },
     changes: [],
-    losses: judgeLosses(lossesOf({ type: 'Operate', spec, database: cluster }), {}),
+    losses: isReached ? [] : judgeLosses(lossesOf({ type: 'Operate', spec, database: cluster }), {}),
     ...(operation.spec.type === 'Compact' &&
       (await planCompaction(deps, cluster, operation.spec.collections))),
     warnings: [

@@ -9,7 +9,6 @@ import { endWaitText } from '../obstacle.ts';
 import { type PlannerInput, withState } from '../planner.ts';
 import { cancelOperationText, resumeText, unpauseText } from '../remedyScope.ts';
 import type { Observed, State } from '../types.ts';
-import { activeOverride } from '../windows.ts';
 import { unsettled } from './busy.ts';
 import { end, endedBeforeStart, isEnded, pruneEnded } from './ended.ts';
 import { overrideWindows } from './overrideWindows.ts';
@@ -43,13 +42,11 @@ export function refusalOf(
   request: OperationRequest,
 ): string | null {
   const { spec } = request;
-  if (spec.type === 'OverrideWindows') {
-    if (input.desired.windows.length === 0) return 'the cluster has no maintenance windows';
-    const none = spec.end === true && activeOverride(input.desired, input.state, input.now) === null;
-    return none ? 'no maintenance window override is active' : null;
-  }
+  if (spec.type === 'OverrideWindows')
+    return input.desired.windows.length === 0 ? 'the cluster has no maintenance windows' : null;
   const rule = rules.forRequest(input, request);
   if (rule === undefined) return 'is not supported in this version of Belay';
+  if (rule.reached?.(input, request)) return null;
   const needsOwnSet = staysWithOwner(input) && !BACKUP_MEMBER_OPERATIONS.includes(spec.type);
   const shared = rule.afterAdoption || needsOwnSet ? adoptionObstacle(input.state, input.desired) : null;
   return shared ?? rule.refuse?.(input, request) ?? null;
@@ -145,6 +142,9 @@ function beginNext(rules: OperationRules, input: PlannerInput): State {
   const request = input.desired.suspend ? open.find(isSuspension) : nextOf(rules, input, open);
   if (request === undefined || (state.operation !== null && !isRepair(rules, input, request))) return state;
   const rule = rules.forRequest(input, request);
+  const reached = rule?.reached?.(input, request);
+  if (reached)
+    return end(state, endedBeforeStart(request.uid, { state: 'Succeeded', message: reached }, now));
   const never = refusalOf(rules, input, request);
   if (rule === undefined || never !== null)
     return end(state, endedBeforeStart(request.uid, { state: 'Failed', message: never ?? '' }, now));

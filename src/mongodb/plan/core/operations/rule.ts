@@ -31,6 +31,8 @@ export const ended = (state: EndedOperation['state'], message: string): Progress
  * `State.operation`, under the usual guards. Progress is persisted, so it survives a crash.
  */
 export interface OperationRule<Type extends OperationType = OperationType, Kind extends WorkKind = WorkKind> {
+  /** Says that the database is already as requested, or returns null. When its turn comes, the operation then succeeds without doing anything. */
+  reached?(input: PlannerInput, request: Requested<Type>): string | null;
   /** Why the operation is impossible, or null. It then fails without changing anything. */
   refuse?(input: PlannerInput, request: Requested<Type>): string | null;
   /** Why the operation must stay Waiting, or null. By default, it waits for a settled cluster. */

@@ -25,6 +25,7 @@ function notAdopting({ state }: PlannerInput): string | null {
 /** If it is cancelled, the adoption finishes without it. */
 export const FINISH_ADOPTION: OperationRule = {
   ...STARTS_AT_ONCE,
+  reached: (input) => (isAdoptionAt(input.state, 'Finished') ? notAdopting(input) : null),
   refuse: (input) => {
     if (isAdoptionAt(input.state, 'AwaitingFinish')) return finishRefusal(input);
     if (isAdoptionAt(input.state, 'Finishing')) return null;

@@ -99,6 +99,10 @@ function beforeCutover(input: PlannerInput, operation: Running<'Cutover'>): Prog
 /** Finishes a migration. It does not wait for a rollout, because applications may be stopped already. */
 export const CUTOVER: OperationRule<'Cutover', 'Cutover'> = {
   ...STARTS_AT_ONCE,
+  reached: ({ state, desired }) =>
+    state.migration === undefined || awaitsCutover(state) || runningCutover(state)
+      ? null
+      : `${desired.name} has already been cut over`,
   refuse: (input, { spec }) => {
     const { failure } = input.state.migration ?? {};
     const refusal = commonRefusal(input);

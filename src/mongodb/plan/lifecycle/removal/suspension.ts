@@ -1,6 +1,5 @@
-import { isEnded } from '../../core/operations/ended.ts';
 import { ended, type OperationRule, type Progress, RUNNING } from '../../core/operations/rule.ts';
-import type { OperationRequest, Running } from '../../core/operations/types.ts';
+import type { Running } from '../../core/operations/types.ts';
 import { act, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { hasResumed } from '../../core/resume.ts';
 import type { State } from '../../core/types.ts';
@@ -10,6 +9,12 @@ import type { State } from '../../core/types.ts';
  * precedence.
  */
 const rule = (suspend: boolean): OperationRule<'Suspend' | 'Resume', 'Suspension'> => ({
+  reached: ({ state, desired }) => {
+    if (desired.suspend !== suspend) return null;
+    if (suspend) return state.suspended ? 'the cluster is already suspended' : null;
+    const isResuming = state.suspended || state.phase === 'suspended' || state.resumingSince !== undefined;
+    return isResuming ? null : 'the cluster is not suspended';
+  },
   waitFor: () => null,
   begin: ({ state, desired }) => ({
     members: state.members.map((m) => m.name),
@@ -63,22 +68,3 @@ export const planSuspension: Planner = ({ state, desired }) => {
     true,
   );
 };
-
-/**
- * Why a new operation would have no effect, or null. Checked only at admission: one that reverts an earlier operation
- * may have no work left when it starts, and succeeds.
- */
-export function operationIdle(input: Omit<PlannerInput, 'all'>, { spec }: OperationRequest): string | null {
-  if (spec.type !== 'Suspend' && spec.type !== 'Resume') return null;
-  const { desired, state, observed } = input;
-  const suspend = spec.type === 'Suspend';
-  const open = observed.requests.filter((r) => !r.cancelRequested && !isEnded(state, r.uid));
-  // This operation would revert an unfinished opposite one.
-  const opposed = open.some((r) => r.spec.type === (suspend ? 'Resume' : 'Suspend'));
-  if (opposed || desired.suspend !== suspend) return null;
-  if (suspend)
-    return state.suspended ? 'the cluster is already suspended' : 'the cluster is already being suspended';
-  return state.suspended || state.phase === 'suspended'
-    ? 'the cluster is already being resumed'
-    : 'the cluster is not suspended';
-}

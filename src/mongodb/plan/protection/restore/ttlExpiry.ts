@@ -88,9 +88,10 @@ export function expiryWarnings(input: Input): readonly ProblemDraft[] {
 }
 
 export const RESUME_EXPIRY: OperationRule = {
-  refuse: ({ state, desired }) => {
-    if (awaitsCutover(state)) return BEFORE_CUTOVER;
-    if (state.restore?.expiry?.paused) return null;
+  refuse: ({ state }) => (awaitsCutover(state) ? BEFORE_CUTOVER : null),
+  reached: (input) => {
+    const { state, desired } = input;
+    if (awaitsCutover(state) || state.restore?.expiry?.paused || !isExpiryConfirmed(input)) return null;
     return `expiry is not paused on ${desired.name}; to set the TTLs of restored collections, name their Restore in spec.restore (--restore)`;
   },
   waitFor: () => null,

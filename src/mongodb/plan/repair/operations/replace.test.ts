@@ -463,7 +463,6 @@ test('A13.7 a permanently refused placement fails the operation before the old m
       RACKS,
       /host db4 is not eligible, excluding db2, rack=r1/,
     ],
-    [move('orders-1', { host: 'db2' }), desired(), hostsUpTo(4), /orders-1 is already on host db2/],
     [
       move('orders-1', { host: 'db4' }),
       desired(),
