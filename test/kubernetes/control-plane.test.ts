@@ -42,7 +42,8 @@ afterAll(async () => {
 
 /** The database is in a namespace of its own. Commands that only read are repeated until they show the result. */
 async function follow(heading: string, count = Infinity): Promise<void> {
-  for (const command of clusterCommands('docs/tasks/kubernetes-control-plane.md', heading).slice(0, count)) {
+  const commands = clusterCommands('docs/tasks/control-plane-backup.md', `Kubernetes: ${heading}`);
+  for (const command of commands.slice(0, count)) {
     const text = command.text
       .replace('-n mongodb get events', `-n ${team.namespace} get events`)
       .replace('wait mongodb orders', `$& -n ${team.namespace}`);
@@ -69,7 +70,7 @@ async function expectManaged(): Promise<void> {
 }
 
 test('the state is backed up, and the database changes afterwards', async () => {
-  await follow('Back up');
+  await follow('back up');
   // Agents then know a lease epoch that a new store would not have reached.
   await belay.kubectl('delete', 'pod', 'belay-server-0');
   await team.patch('mdb/orders', {
@@ -81,7 +82,7 @@ test('the state is backed up, and the database changes afterwards', async () => 
 });
 
 test('without a state backup, a lost volume is replaced and the database is managed again', async () => {
-  await follow('Replace the volume');
+  await follow('replace the volume');
   await expectManaged();
 });
 
@@ -116,23 +117,23 @@ test('an old state backup is restored, and the database resumes with its current
       'kubectl -n mongodb exec -i belay-server-0 -- belay state restore - --data /data/server --replace < state.db',
     ),
   ).rejects.toThrow('server.restoreMode');
-  await follow('Restore a state backup');
+  await follow('restore a state backup');
   await expectManaged();
   expect(await client.db('admin').command({ profile: -1 })).toMatchObject({ slowms: 321 });
 });
 
 test("the release's namespace is deleted, and a new installation with the master key takes over", async () => {
   await kubectl(['delete', 'namespace', belay.namespace, '--timeout=5m']);
-  await follow('Install again with the master key');
+  await follow('install again with the master key');
   await belay.upgrade(SMALL, VALUES);
   await expectManaged();
 });
 
 test('without a record or a backup, the status says what to do, and the data can be copied', async () => {
-  await follow('Back up');
+  await follow('back up');
   await belay.upgrade({ server: { restoreMode: true } });
   await team.kubectl('delete', 'secret/orders-recovery-record');
-  await follow('Replace the volume', 1);
+  await follow('replace the volume', 1);
   await belay.upgrade({ server: { restoreMode: false } });
   await until('ProjectLost', async () => (await reasonOf('orders')) === 'ProjectLost');
   expect((await team.get('mdb/orders')).status?.message).toMatch(
@@ -151,7 +152,7 @@ test('without a record or a backup, the status says what to do, and the data can
 });
 
 test('without a record, a state backup brings the database back, and a newer one is recovered from its record', async () => {
-  await follow('Restore a state backup');
+  await follow('restore a state backup');
   await expect
     .poll(() => belay.cli('get', 'mongodb', 'copy', '-n', team.namespace), {
       timeout: 300_000,

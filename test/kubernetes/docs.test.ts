@@ -16,7 +16,7 @@ const RUN_ELSEWHERE = [
   'docs/tasks/kubernetes-adopt.md',
   'docs/tasks/kubernetes-gitops.md',
   'docs/tasks/kubernetes-recovery.md',
-  'docs/tasks/kubernetes-control-plane.md',
+  'docs/tasks/control-plane-backup.md',
 ];
 
 // An earlier release's upgrade leaves CRDs that kubectl owns. Helm installs over them only if they are stored unchanged.

@@ -12,7 +12,7 @@ import { NODE_ADDRESS } from '../support/kubernetes/vault.ts';
 import { bucketOptions, startS3 } from '../support/s3.ts';
 import { ROOT } from '../support/stack.ts';
 
-const RECOVERY = 'docs/tasks/kubernetes-control-plane.md';
+const RECOVERY = 'docs/tasks/control-plane-backup.md';
 const ADDED = ['n2', 'n3'] as const;
 
 test.skipIf(!ownCluster())(
@@ -43,7 +43,7 @@ test.skipIf(!ownCluster())(
     expect(client.options.tls).toBe(true);
     await client.db('ledger').collection('entries').insertOne({});
 
-    await shell.run(scripts(RECOVERY, 'Back up'));
+    await shell.run(scripts(RECOVERY, 'Kubernetes: back up'));
     expect(await s3.keys('ledger-backups/_control-plane/')).not.toEqual([]);
     const report = await shell.run(
       'kubectl -n mongodb exec belay-server-0 -- belay doctor --production || true',
@@ -51,7 +51,7 @@ test.skipIf(!ownCluster())(
     expect(report).toContain('✔ tls');
     expect(report).not.toMatch(/✔ (hosts|clocks|kernel|failure-domains|memory)/);
     await belay.upgrade({ server: { restoreMode: true } });
-    expect(await shell.run(scripts(RECOVERY, 'Restore a state backup'))).toContain(
+    expect(await shell.run(scripts(RECOVERY, 'Kubernetes: restore a state backup'))).toContain(
       `paused mongodb ${belay.namespace}/ledger`,
     );
     await belay.upgrade({ server: { restoreMode: false } });

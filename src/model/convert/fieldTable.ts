@@ -146,7 +146,9 @@ const SECURITY: Table<NonNullable<MongodbComSpec['security']>> = {
         applied('unless it is `true`, Ops Manager deletes users that it does not manage'),
       ),
       internalCluster: row(
-        applied('`X509` makes members [authenticate with certificates](../tasks/member-authentication.md)'),
+        applied(
+          '`X509` makes members [authenticate with certificates](../tasks/certificates.md#x509-between-members)',
+        ),
         applied('the same, with the optional Secrets `PREFIX-STATEFULSET-clusterfile`'),
         NOT_SENT,
       ),

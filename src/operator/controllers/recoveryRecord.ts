@@ -14,7 +14,7 @@ import { encodeSecret, type Scope } from './scope.ts';
 
 type Reconcile = (scope: Scope) => Promise<Outcome>;
 
-const MANUAL = 'docs/tasks/kubernetes-control-plane.md';
+const MANUAL = 'docs/tasks/control-plane-backup.md#on-kubernetes';
 
 /** The Secret has no owner: like the claims, it outlives the resource. */
 const secretOf = ({ metadata: { namespace, name } }: KubeObject): Manifest => ({

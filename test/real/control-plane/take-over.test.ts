@@ -21,7 +21,9 @@ import { ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
 import { secretOf } from '../../support/suppliedCertificates.ts';
 
-const PAGE = read('docs/tasks/take-over.md');
+const PAGE = read('docs/tasks/control-plane-backup.md')
+  .split('\n## ')
+  .find((section) => section.startsWith('Take running databases over'))!;
 const SPEC = {
   ...ONE_MEMBER,
   version: MONGODB_7,
