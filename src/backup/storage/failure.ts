@@ -85,6 +85,8 @@ function s3Advice(
     return 'check the secret access key in the Secret of spec.credentialsSecretRef';
   if (name === 'CredentialsProviderError')
     return 'the host has no identity, so set spec.credentialsSecretRef';
+  if (name === 'ExpiredToken')
+    return "the host's identity could not be renewed, so check the cloud's metadata service or identity agent";
   if (name === 'RequestTimeTooSkewed') return "correct the host's clock";
   const actions = asOf ? VERSION_ACTIONS : operation && S3_ACTIONS[operation];
   if (name === 'AccessDenied' && actions)

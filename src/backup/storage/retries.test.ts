@@ -34,8 +34,37 @@ async function bucket(
     forcePathStyle: true,
     credentials: { accessKeyId: secret('id'), secretAccessKey: secret('key') },
   } as const;
-  return { files: s3Files(storage, new AbortController().signal), requests: () => count };
+  return { storage, files: s3Files(storage, new AbortController().signal), requests: () => count };
 }
+
+test("a new client keeps working while the service of the pod's identity is down", async () => {
+  let isDown = false;
+  const { storage } = await bucket(({ url }, response) => {
+    if (url !== '/identity') return response.end('content');
+    const keys = { AccessKeyId: 'id', SecretAccessKey: 'key', Token: 'token' };
+    const body = JSON.stringify({ ...keys, Expiration: new Date(Date.now() + 60 * MINUTE) });
+    return response.writeHead(isDown ? 503 : 200).end(body);
+  });
+  onTestFinished(() => void vi.unstubAllEnvs());
+  for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined);
+  for (const name of ['AWS_CONFIG_FILE', 'AWS_SHARED_CREDENTIALS_FILE']) vi.stubEnv(name, '/dev/null');
+  vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
+  vi.stubEnv('AWS_CONTAINER_CREDENTIALS_FULL_URI', `${storage.endpointUrl}/identity`);
+  const { credentials: _, ...keyless } = { ...storage, region: 'with-identity' };
+  const read = async (): Promise<string> =>
+    String(await s3Files(keyless, new AbortController().signal).read('file'));
+  expect(await read()).toBe('content');
+  isDown = true;
+  expect(await read()).toBe('content');
+});
+
+test('deleting a missing file succeeds although Google answers 404, but a missing bucket fails', async () => {
+  const { files } = await bucket((_, response, count) =>
+    fail(response, 404, count === 1 ? 'NoSuchKey' : 'NoSuchBucket'),
+  );
+  await files.remove('gone');
+  await expect(files.remove('gone')).rejects.toMatchObject({ name: 'NoSuchBucket' });
+});
 
 test.each([
   [503, 'SlowDown', true],

@@ -36,6 +36,8 @@ const TEMPORARY: readonly unknown[] = [
   ...[408, 429, 'RequestTimeout', 'SlowDown', 'InternalError', 'OperationAborted'],
   ...['ECONNRESET', 'ECONNREFUSED', 'ECONNABORTED', 'EPIPE', 'ETIMEDOUT', 'EHOSTUNREACH', 'ENETUNREACH'],
   ...['EAI_AGAIN', 'EAGAIN'],
+  // The host's identity has worked before, and its provider could not renew it yet.
+  'ExpiredToken',
 ];
 /** The server errors that a retry does not cure: not implemented, and out of space. */
 const LASTING_SERVER_ERRORS: readonly number[] = [501, 507];

@@ -86,7 +86,10 @@ export function s3Files(
       else await uploadStream(client, storage, request, data, maxBytes);
     },
     remove: async (key) => {
-      await client.deleteObject({ Bucket, Key: root + key });
+      // Google's S3 API answers 404 for a missing file, where Amazon's succeeds.
+      await client.deleteObject({ Bucket, Key: root + key }).catch((error: Error) => {
+        if (error.name !== 'NoSuchKey') throw error;
+      });
     },
     activity: () => requests.activity,
     close: () => client.destroy(),

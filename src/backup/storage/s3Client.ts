@@ -8,6 +8,7 @@ import {
   S3,
   type S3ClientConfig,
 } from '@aws-sdk/client-s3';
+import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { agentProxy } from '../../net/proxy.ts';
 import type { S3Storage } from '../../protocol/storage.ts';
 import { BRIEF, Requests, SLOW_ANSWER, silenceOfUpload, UPLOAD_CHUNK } from './retries.ts';
@@ -28,6 +29,18 @@ function secureContextOf(caPem = ''): SecureContext {
   const context = createSecureContext({ ca: caPem ? [...trusted, caPem] : trusted });
   contexts.set(caPem, context);
   return context;
+}
+
+const identities = new Map<string, ReturnType<typeof defaultProvider>>();
+
+/**
+ * The cloud identity of the host or pod. All clients of a region share it, because the provider renews its credentials before they
+ * expire, and keeps them during a fault of the metadata service. A new provider would fail at once.
+ */
+function hostIdentity(region: string): ReturnType<typeof defaultProvider> {
+  const identity = identities.get(region) ?? defaultProvider();
+  identities.set(region, identity);
+  return identity;
 }
 
 type Command = Parameters<S3['send']>[0];
@@ -74,12 +87,12 @@ export function s3Client(
     region,
     forcePathStyle,
     ...(endpointUrl ? { endpoint: endpointUrl } : {}),
-    ...(credentials && {
-      credentials: {
-        accessKeyId: credentials.accessKeyId.reveal(),
-        secretAccessKey: credentials.secretAccessKey.reveal(),
-      },
-    }),
+    credentials: credentials
+      ? {
+          accessKeyId: credentials.accessKeyId.reveal(),
+          secretAccessKey: credentials.secretAccessKey.reveal(),
+        }
+      : hostIdentity(region),
     // Many S3-compatible services reject the SDK's default checksums.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
