@@ -4,7 +4,6 @@ import { build } from 'rolldown';
 await build({
   input: {
     main: 'src/cli/features/daemons/containerAgent.ts',
-    communityWorker: 'src/install/communityWorker.ts',
     fileWorker: 'src/backup/storage/fileWorker.ts',
     copyFiles: 'src/agent/features/backup/snapshots/copyFiles.ts',
     unlockGuard: 'src/agent/features/backup/snapshots/unlockGuard.ts',

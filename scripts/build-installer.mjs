@@ -3,7 +3,7 @@
 import { build } from 'rolldown';
 
 await build({
-  input: { main: 'scripts/installer.ts', communityWorker: 'src/install/communityWorker.ts' },
+  input: { main: 'scripts/installer.ts' },
   platform: 'node',
   treeshake: { moduleSideEffects: (id) => id.includes('node_modules') },
   output: {

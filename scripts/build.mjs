@@ -16,7 +16,6 @@ execFileSync(process.execPath, ['scripts/build-console.mjs', 'dist/console'], { 
 await build({
   input: {
     main: 'src/cli/main.ts',
-    communityWorker: 'src/install/communityWorker.ts',
     fileWorker: 'src/backup/storage/fileWorker.ts',
     copyFiles: 'src/agent/features/backup/snapshots/copyFiles.ts',
     unlockGuard: 'src/agent/features/backup/snapshots/unlockGuard.ts',

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import http from 'node:http';
 import https from 'node:https';
 import { type AddressInfo, connect } from 'node:net';
+import { machine } from 'node:os';
 import { join } from 'node:path';
 import tls from 'node:tls';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -24,7 +25,7 @@ import { send } from '../src/server/features/notifications/send.ts';
 import type { Settings } from '../src/server/features/notifications/settings.ts';
 import { systemClock } from '../src/system/clock.ts';
 import { scratch } from './support/agent/scratch.ts';
-import { checksumLine, releaseArchive } from './support/agent/site.ts';
+import { checksumLine, releaseArchive, releaseList } from './support/agent/site.ts';
 import { notificationOf } from './support/alerts.ts';
 import { makeTestCa } from './support/channel/pki.ts';
 import { silentLog } from './support/engine/bench.ts';
@@ -118,16 +119,11 @@ test.each(['http', 'https'])('an %s mirror', async (scheme) => {
 });
 
 test("MongoDB's release list", async () => {
-  const downloads = [
-    { edition: 'targeted', target: 'rhel93', arch: process.arch, archive: { url: 'x.tgz' } },
-  ];
   await behindProxy('list.test', (_, response) =>
-    response.end(JSON.stringify({ versions: [{ version: '8.0.5', downloads }] })),
+    response.end(releaseList(`mongodb-linux-${machine()}-rhel93-8.0.5.tgz`)),
   );
-  const source = communitySource(() => ['rhel9', 'rhel93'], {
-    cachePath: join(directory(), 'list'),
-    versionListUrl: 'http://list.test/full.json',
-  });
+  const site = 'http://list.test';
+  const source = communitySource(() => ['rhel9', 'rhel93'], { list: site, archives: site });
   expect(await source.versions(new AbortController().signal)).toEqual(['8.0.5']);
 });
 

@@ -5,6 +5,7 @@ import { createReadStream, createWriteStream } from 'node:fs';
 import { chmod, mkdir, rename, rm } from 'node:fs/promises';
 import { basename, extname, join } from 'node:path';
 import { unescape as percentDecode } from 'node:querystring';
+import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { formatBytes, GIB, MIB, SECOND } from '../base/units.ts';
@@ -66,6 +67,10 @@ async function open(
   return { body: response.body, size: Number(response.headers.get('content-length')) };
 }
 
+/** Reads a text of at most `limit` bytes. */
+export const readDocument = (url: URL, limit: number, signal: AbortSignal): Promise<string> =>
+  text(read(url, limit, signal));
+
 interface Checksum {
   readonly sha256: string;
   readonly file: string;
@@ -76,11 +81,7 @@ export async function readChecksums(
   url: URL,
   signal: AbortSignal,
 ): Promise<readonly [Checksum, ...Checksum[]]> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of read(url, MIB, signal)) chunks.push(chunk);
-  const lines = Buffer.concat(chunks)
-    .toString()
-    .matchAll(/^([0-9a-f]{64})\b[ \t*]*(.*)$/gim);
+  const lines = (await readDocument(url, MIB, signal)).matchAll(/^([0-9a-f]{64})\b[ \t*]*(.*)$/gim);
   const [first, ...rest] = [...lines].map(([, sum = '', file = '']) => ({
     sha256: sum.toLowerCase(),
     file: basename(file.trim()),

@@ -2,10 +2,17 @@ import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync }
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
-import { checksumLine, releaseArchive, type Site, startSite } from '../../test/support/agent/site.ts';
+import {
+  checksumLine,
+  releaseArchive,
+  releaseList,
+  type Site,
+  startSite,
+} from '../../test/support/agent/site.ts';
 import { DEFAULT_VERSION } from '../model/index.ts';
 import { Installer } from './installer.ts';
 import { MONGODB, mongodbInstaller, orderForData } from './mongodb.ts';
+import { PROCESSORS } from './processor.ts';
 import { type InstallFlags, preferConda } from './settings.ts';
 import { communitySource, perconaSource } from './vendor.ts';
 
@@ -136,31 +143,21 @@ test('an archive is checked against the checksum file next to it', async () => {
 test('both vendors offer and install what their sites have', async () => {
   const percona = `/percona-server-mongodb-8.0/percona-server-mongodb-${DEFAULT_VERSION}/binary/tarball/percona-server-mongodb-${DEFAULT_VERSION}-x86_64.noble-minimal.tar.gz`;
   const pinned = await release(DEFAULT_VERSION);
-  const download = {
-    edition: 'targeted',
-    target: 'debian12',
-    arch: process.arch,
-    archive: { url: `${site.url}/${NAME}` },
-  };
+  const newest = NAME.replace('8.0.5', '8.0.6');
   site.files
     .set(percona, pinned)
     .set(`${percona}.sha256sum`, checksumLine(percona, pinned))
-    .set(`/${NAME}.sha256`, checksumLine(NAME, archive))
-    .set(
-      '/full.json',
-      JSON.stringify({
-        versions: ['8.0.5', '8.0.6', '8.0.7-rc0'].map((version) => ({ version, downloads: [download] })),
-      }),
-    );
+    .set(`/linux/${NAME}`, archive)
+    .set(`/linux/${NAME}.sha256`, checksumLine(NAME, archive))
+    .set(`/linux/${newest}`, 'other')
+    .set(`/linux/${newest}.sha256`, checksumLine(newest, archive))
+    .set('/current.json', releaseList(newest, NAME.replace('8.0.5', '8.0.7-rc0')));
   const one = new Installer(
     MONGODB,
     [cache],
     [
-      perconaSource(() => ['trixie', 'noble'], site.url, 'x64'),
-      communitySource(() => ['debian13', 'debian12'], {
-        cachePath: join(cache, '.list'),
-        versionListUrl: `${site.url}/full.json`,
-      }),
+      perconaSource(() => ['trixie', 'noble'], site.url, PROCESSORS.x64),
+      communitySource(() => ['debian13', 'debian12'], { list: site.url, archives: site.url }, PROCESSORS.x64),
     ],
   );
   await one.probe();
@@ -171,7 +168,6 @@ test('both vendors offer and install what their sites have', async () => {
   one.expect(['8.0.99-30', '8.0.100-31', '../other']);
   await one.probe();
   expect(one.installable).toEqual([DEFAULT_VERSION, '8.0.6', '8.0.99-30']);
-  site.files.set(`/${NAME}`, 'other');
   await expect(one.install('8.0.6')).rejects.toThrow('checksum mismatch');
 }, 120_000);
 
@@ -180,16 +176,22 @@ test('a vendor that cannot be queried offers nothing and gives the reason', asyn
     MONGODB,
     [cache],
     [
-      perconaSource(() => ['trixie', 'noble'], site.url, 'x64'),
-      communitySource(() => ['debian13', 'debian12'], {
-        cachePath: join(cache, '.list'),
-        versionListUrl: `${site.url}/full.json`,
-      }),
+      perconaSource(() => ['trixie', 'noble'], site.url, PROCESSORS.x64),
+      communitySource(() => ['debian13', 'debian12'], { list: site.url, archives: site.url }, PROCESSORS.x64),
     ],
   );
   await one.probe();
   expect(one.installable).toEqual([]);
-  expect(one.problems.join()).toMatch(/Percona.*HTTP 404.*Community.*Not Found/);
+  expect(one.problems.join()).toMatch(/Percona.*HTTP 404.*Community.*HTTP 404/);
+});
+
+test.each([
+  ['larger than 4', ' '.repeat(5 * 2 ** 20)],
+  ['is not a list of releases', '<html>Log in to this network</html>'],
+])('a release list is refused: %s', async (reason, content) => {
+  site.files.set('/current.json', content);
+  const source = communitySource(() => ['debian12'], { list: site.url, archives: site.url });
+  await expect(source.versions(new AbortController().signal)).rejects.toThrow(reason);
 });
 
 test('a build that does not run is withdrawn and downloaded once, until another process installs it', async () => {
@@ -213,14 +215,14 @@ test('invalid settings and versions are refused', async () => {
 });
 
 test('a silent vendor gives way to the next source', async () => {
-  site.files.set('/silent', new Promise(() => {}));
+  for (const path of ['/silent', '/silent/current.json']) site.files.set(path, new Promise(() => {}));
   const url = `${site.url}/silent`;
   const one = new Installer(
     MONGODB,
     [cache],
     [
-      perconaSource(() => ['noble'], url, 'x64'),
-      communitySource(() => ['debian12'], { cachePath: join(cache, '.list'), versionListUrl: url }),
+      perconaSource(() => ['noble'], url, PROCESSORS.x64),
+      communitySource(() => ['debian12'], { list: url, archives: url }),
       ...installer().sources,
     ],
   );

@@ -71,10 +71,7 @@ export function mongodbInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, da
   const configured = configuredSources(flags, env);
   const sources = chooseSources({ ...flags, installSources: configured ?? RELEASES_FIRST }, env, versionOf, {
     conda: [condaSource('mongodb', env, join(directory, '.conda'))],
-    vendor: [
-      perconaSource(() => targets().percona),
-      communitySource(() => targets().community, { cachePath: join(directory, '.releases.json.gz') }),
-    ],
+    vendor: [perconaSource(() => targets().percona), communitySource(() => targets().community)],
   });
   return new Installer(
     { ...MONGODB, order: (...args) => orderForData(...args, configured === undefined) },

@@ -1,12 +1,12 @@
 /** The release archives of Percona Server for MongoDB and MongoDB Community, with their published checksums. */
 
-import { once } from 'node:events';
-import { extname } from 'node:path';
-import { Worker } from 'node:worker_threads';
-import { HOUR, MINUTE, type Millis, SECOND } from '../base/units.ts';
-import { CATALOG, distributionOf, SERIES, seriesOf } from '../model/index.ts';
+import { z } from 'zod';
+import { attempt } from '../base/attempt.ts';
+import { HOUR, MIB, type Millis, SECOND } from '../base/units.ts';
+import { CATALOG, distributionOf, seriesOf } from '../model/index.ts';
 import { proxiedFetch } from '../net/proxy.ts';
-import { installArchive, NotPublished, published, readChecksums } from './archive.ts';
+import { installArchive, NotPublished, published, readChecksums, readDocument } from './archive.ts';
+import { OWN_PROCESSOR, type Processor } from './processor.ts';
 import type { Source } from './source.ts';
 
 /** Longer than one lost DNS query takes, and shorter than admission waits for the sources. */
@@ -28,27 +28,37 @@ async function reach(site: string, signal: AbortSignal): Promise<void> {
   }
 }
 
+/** The first of these archives that has a checksum file, and its SHA-256. */
+async function firstPublished(
+  urls: readonly string[],
+  suffix: string,
+  signal: AbortSignal,
+): Promise<readonly [URL, string]> {
+  let missing: unknown;
+  for (const url of urls) {
+    try {
+      const [{ sha256 }] = await readChecksums(new URL(url + suffix), signal);
+      return [new URL(url), sha256];
+    } catch (error) {
+      if (!(error instanceof NotPublished)) throw error;
+      missing ??= error;
+    }
+  }
+  throw missing;
+}
+
 /** Percona publishes no index: the pinned and the expected builds are probed, and any other release is found by its URL. */
 export function perconaSource(
   targets: () => readonly string[],
   site = 'https://downloads.percona.com/downloads',
-  arch: string = process.arch,
+  processor: Processor = OWN_PROCESSOR,
 ): Source {
   const locate = async (version: string, signal: AbortSignal): Promise<readonly [URL, string]> => {
-    if (arch !== 'x64') throw new Error(`no archives are published for ${arch}`);
+    if (processor.kernel !== 'x86_64') throw new Error(`no archives are published for ${processor.go}`);
     const release = `percona-server-mongodb-${version}`;
-    let missing: unknown;
-    for (const target of targets()) {
-      const url = `${site}/percona-server-mongodb-${seriesOf(version)}/${release}/binary/tarball/${release}-x86_64.${target}-minimal.tar.gz`;
-      try {
-        const [{ sha256 }] = await readChecksums(new URL(`${url}.sha256sum`), signal);
-        return [new URL(url), sha256];
-      } catch (error) {
-        if (!(error instanceof NotPublished)) throw error;
-        missing ??= error;
-      }
-    }
-    throw missing;
+    const directory = `${site}/percona-server-mongodb-${seriesOf(version)}/${release}/binary/tarball`;
+    const urls = targets().map((target) => `${directory}/${release}-x86_64.${target}-minimal.tar.gz`);
+    return firstPublished(urls, '.sha256sum', signal);
   };
   const pinned = CATALOG.map(({ version }) => version);
   let candidates: readonly string[] = pinned;
@@ -71,43 +81,48 @@ export function perconaSource(
   };
 }
 
-/** The options are those of `mongodb-download-url`. */
+/** Several times the size of the list. Parsing it takes a few times as much memory, which a pod's member shares. */
+const LARGEST_LIST = 4 * MIB;
+const releaseList = z.object({
+  versions: z.array(
+    z.object({
+      version: z.string(),
+      downloads: z.array(z.object({ archive: z.object({ url: z.string() }).optional() })),
+    }),
+  ),
+});
+
+/**
+ * Offers the newest release of each series, and finds any release by its URL. The list of all releases, `full.json`, is never
+ * read, because parsing it takes hundreds of MiB.
+ */
 export function communitySource(
   targets: () => readonly string[],
-  options: {
-    readonly cachePath: string;
-    readonly versionListUrl?: string;
-  },
+  sites = { list: 'https://downloads.mongodb.org', archives: 'https://fastdl.mongodb.org' },
+  processor: Processor = OWN_PROCESSOR,
 ): Source {
-  const series = SERIES.map(({ name }) => name);
-  const lookUp = async (
-    versions: readonly string[],
-    signal: AbortSignal,
-  ): Promise<readonly { version: string; url: string }[]> => {
-    await reach(options.versionListUrl ?? 'https://downloads.mongodb.org/full.json', signal);
-    const script = new URL(`./communityWorker${extname(import.meta.url)}`, import.meta.url);
-    const worker = new Worker(script, { workerData: { ...options, versions, targets: targets() } });
-    // An error after a timeout must not end the agent.
-    worker.on('error', () => {});
-    const timeout = AbortSignal.timeout(MINUTE);
-    try {
-      return (await once(worker, 'message', { signal: AbortSignal.any([signal, timeout]) }))[0];
-    } catch (error) {
-      throw timeout.aborted ? new Error('the release list did not arrive within a minute') : error;
-    } finally {
-      await worker.terminate();
-    }
-  };
+  const pathsOf = (version: string): readonly string[] =>
+    targets().map((target) => `/linux/mongodb-linux-${processor.kernel}-${target}-${version}.tgz`);
   return {
     name: 'vendor (Community)',
     maxAge: 6 * HOUR,
-    versions: async (signal) => (await lookUp(series, signal)).map(({ version }) => version),
+    versions: async (signal) => {
+      const url = new URL(`${sites.list}/current.json`);
+      await reach(url.href, signal);
+      const text = await readDocument(url, LARGEST_LIST, signal);
+      const list = attempt(() => releaseList.parse(JSON.parse(text)), null);
+      if (list === null) throw new Error(`${url.host}${url.pathname} is not a list of releases`);
+      return list.versions
+        .filter(({ version, downloads }) =>
+          pathsOf(version).some((path) => downloads.some(({ archive }) => archive?.url.endsWith(path))),
+        )
+        .map(({ version }) => version);
+    },
     install: async (job) => {
       if (distributionOf(job.version) !== 'community') throw new Error('not a Community version');
-      const [download] = await lookUp([job.version], job.signal);
-      if (download === undefined) throw new Error(`no archive of ${job.version} for ${targets().join(', ')}`);
-      const [{ sha256 }] = await readChecksums(new URL(`${download.url}.sha256`), job.signal);
-      await installArchive(new URL(download.url), sha256, job);
+      const urls = pathsOf(job.version).map((path) => sites.archives + path);
+      await reach(sites.archives, job.signal);
+      await installArchive(...(await firstPublished(urls, '.sha256', job.signal)), job);
     },
   };
 }

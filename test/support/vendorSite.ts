@@ -1,6 +1,5 @@
 /** A proxy on loopback that answers for MongoDB's download site with archives of the installed builds. It forwards nothing. */
 import { execFile } from 'node:child_process';
-import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import http from 'node:http';
@@ -10,10 +9,11 @@ import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { archiveTargets } from '../../src/install/distributions.ts';
+import { checksumLine, releaseList } from './agent/site.ts';
 import { makeTestCa } from './channel/pki.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 
-const HOST = 'downloads.mongodb.org';
+const HOSTS = ['downloads.mongodb.org', 'fastdl.mongodb.org'];
 const run = promisify(execFile);
 
 export interface VendorSite {
@@ -38,25 +38,20 @@ export async function archiveOf(version: string): Promise<Buffer> {
 export async function startVendorSite(directory: string, builds: readonly string[]): Promise<VendorSite> {
   const files = new Map<string, string | Buffer>();
   const [target] = archiveTargets(undefined).community;
-  const versions: object[] = [];
+  const names: string[] = [];
   for (const version of builds) {
     const [name, archive] = [
       `mongodb-linux-${os.machine()}-${target}-${version}.tgz`,
       await archiveOf(version),
     ];
-    files.set(`/${name}`, archive).set(`/${name}.sha256`, `${hash('sha256', archive)}  ${name}\n`);
-    const download = {
-      target,
-      edition: 'targeted',
-      arch: os.machine(),
-      archive: { url: `https://${HOST}/${name}` },
-    };
-    versions.push({ version, production_release: true, lts_release: true, downloads: [download] });
+    const checksum = checksumLine(name, archive);
+    files.set(`/linux/${name}`, archive).set(`/linux/${name}.sha256`, checksum);
+    names.push(name);
   }
-  files.set('/full.json', JSON.stringify({ versions }));
+  files.set('/current.json', releaseList(...names));
 
   const ca = await makeTestCa();
-  const { keyPem: key, certificatePem: cert } = await ca.issue(HOST, [HOST]);
+  const { keyPem: key, certificatePem: cert } = await ca.issue('mongodb.org', HOSTS);
   const caFile = path.join(directory, 'vendor-ca.pem');
   writeFileSync(caFile, ca.caPem);
   const site = https.createServer({ key, cert }, ({ url = '' }, response) =>
@@ -64,7 +59,8 @@ export async function startVendorSite(directory: string, builds: readonly string
   );
   const proxy = http.createServer().on('connect', ({ url }, socket) => {
     socket.on('error', () => {});
-    if (url !== `${HOST}:443`) return void socket.end('HTTP/1.1 502 Bad Gateway\r\n\r\n');
+    if (!HOSTS.some((host) => url === `${host}:443`))
+      return void socket.end('HTTP/1.1 502 Bad Gateway\r\n\r\n');
     socket.write('HTTP/1.1 200 OK\r\n\r\n');
     site.emit('connection', socket);
   });

@@ -38,3 +38,12 @@ export async function releaseArchive(script: (product: string) => string): Promi
 
 export const checksumLine = (name: string, content: Buffer): string =>
   `${createHash('sha256').update(content).digest('hex')}  ${name}\n`;
+
+/** MongoDB's `current.json`, with one release for each of these archives. */
+export const releaseList = (...archives: readonly string[]): string =>
+  JSON.stringify({
+    versions: archives.map((name) => ({
+      version: /-(\d+\.\d+\.\d+.*)\.tgz$/.exec(name)?.[1],
+      downloads: [{ archive: { url: `https://fastdl.mongodb.org/linux/${name}` } }],
+    })),
+  });
