@@ -48,7 +48,7 @@ RUN directory=$(BELAY_RCLONE_DIR=/tmp/rclone BELAY_INSTALL_SOURCES=conda HOME=/t
 
 FROM installer AS mongodb
 # Pods download any other version when they first need it, unless they are static.
-# A series gets the pinned Percona release, or conda-forge's build if the vendors cannot be reached. Existing members run the
+# A series gets the build that a new database would choose, and the pinned Percona release if it is on offer. Existing members run the
 # two exact versions, which must stay conda-forge's: the vendor's 7.0 cannot open their collations.
 ARG MONGODB_VERSIONS="8.0 7.0 8.0.23 7.0.34"
 RUN export BELAY_INSTALL_SOURCES="${BELAY_INSTALL_SOURCES:-mirror,conda,vendor}" \

@@ -17,12 +17,16 @@ test('A1.1 the catalog pins these builds, names the default and the deprecated o
     '7.0.48-25',
     '7.0.43-23',
     '7.0.40-22',
+    '6.0.30-24',
     '6.0.29-23',
   ]);
   expect(CATALOG.filter(({ isDefault }) => isDefault).map(({ version }) => version)).toEqual([
     DEFAULT_VERSION,
   ]);
-  expect(CATALOG.filter(({ deprecated }) => deprecated).map(({ version }) => version)).toEqual(['6.0.29-23']);
+  expect(CATALOG.filter(({ deprecated }) => deprecated).map(({ version }) => version)).toEqual([
+    '6.0.30-24',
+    '6.0.29-23',
+  ]);
   expect(SUPPORTED_SERIES).toEqual(['8.3', '8.0', '7.0', '6.0']);
   for (const { source, repository } of CATALOG) expect(source.index).toContain(repository);
   for (const { source } of CATALOG) expect(source.readOn).toMatch(/^\d{4}-\d{2}-\d{2}$/);

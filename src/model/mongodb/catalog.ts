@@ -70,6 +70,7 @@ export const CATALOG: readonly CatalogBuild[] = [
   build('7.0.48-25', RELEASE_NOTES),
   build('7.0.43-23'),
   build('7.0.40-22'),
+  build('6.0.30-24', { ...RELEASE_NOTES, readOn: '2027-01-09' }),
   build('6.0.29-23'),
 ];
 
