@@ -103,6 +103,7 @@ const COMMON: readonly Loose[] = [
   { security: { roles: [{ role: 'r', db: 'admin', roles: [{ role: 'read', db: 'a' }] }] } },
   ...[
     { autoReplaceAfter: '1h' },
+    { evictAfter: '5m' },
     { interruption: 'Never' },
     { patches: 'Automatic' },
     { windows: [{ cron: '0 2 * * 6', duration: '2h' }] },

@@ -138,6 +138,7 @@ export async function runOperator(options: OperatorOptions, stopped: Promise<voi
       loops.push(
         repeat(NAMESPACE_POLL, leaveWithNamespace),
         repeat(RELEASE_POLL, () => release.sync()),
+        repeat(RELEASE_POLL, async () => election.isLeader && release.checkWebhooks()),
         repeat(RELEASE_POLL, async () => election.isLeader && removeOverdueFinalizers(client, cache.all())),
       );
     await stopped;

@@ -10,14 +10,19 @@ import type { Context } from './controllers/reader.ts';
 import { messageOf } from './http.ts';
 import type { Metrics } from './metrics.ts';
 import { reviewNewPod } from './placeWebhook.ts';
-import { reviewEviction, reviewReadOnly } from './webhooks.ts';
+import { reviewEviction, reviewReadOnly, type Verdict } from './webhooks.ts';
 
 export interface Address {
   readonly host: string;
   readonly port: number;
 }
 
-const REVIEWS = { validate: reviewReadOnly, evict: reviewEviction, place: reviewNewPod };
+const REVIEWS = {
+  validate: reviewReadOnly,
+  evict: reviewEviction,
+  place: reviewNewPod,
+  check: async (): Promise<Verdict> => ({ allowed: true }),
+};
 const TOKEN_HASH_FILE = 'eviction-token.sha256';
 
 type Close = () => Promise<void>;
@@ -87,6 +92,7 @@ export async function serveWebhooks(
     };
   app.post('/validate', handler('validate'));
   app.post('/place', handler('place'));
+  app.post('/check', handler('check'));
   // An eviction review can step a primary down, and API servers send no credentials by default.
   app.post('/evict/:token', {
     onRequest: async ({ params }, reply) =>

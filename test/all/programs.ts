@@ -4,6 +4,7 @@ import path from 'node:path';
 import { installLua } from '../support/argocd/health.ts';
 import { installEngine } from '../support/compose/engine.ts';
 import { buildsNamedIn, installMongodb } from '../support/installMongodb.ts';
+import { installKubernetes } from '../support/kubernetes/tools.ts';
 import { installMailpit } from '../support/mailpit.ts';
 import { mcpBuild } from '../support/mcp.ts';
 import { installMongoTools, installServers } from '../support/migration/install.ts';
@@ -31,6 +32,7 @@ const PROGRAMS: readonly (readonly [RegExp, () => unknown])[] = [
   [/installPrometheus/, installPrometheus],
   [/installLua/, installLua],
   [/mcpBuild/, mcpBuild],
+  [/startApiServer\(/, installKubernetes],
   [/installEngine/, installEngine],
   ...RELEASES.map(
     (release) =>

@@ -135,6 +135,8 @@ database:
 webhook:
   # Without the webhooks, evictions are not checked, and an invalid resource is reported only in its status.
   enabled: true
+  # The API server must reach the operator's pods on this port. A private GKE cluster admits only 10250, unless you add a firewall rule.
+  port: 9443
   # While no operator answers, Fail refuses to evict StatefulSet pods in the watched namespaces. Ignore allows it.
   evictionFailurePolicy: Fail
   # Authenticates the API server to the eviction webhook: 32 to 64 lower-case letters and digits.

@@ -19,6 +19,12 @@ export const FORWARDED_FIELDS = {
         '[restarts shards in parallel](../tasks/sharded.md#restart-shards-in-parallel)',
       ),
       patches: onlyBelay('[applies patch releases](../tasks/patches.md), unless the pods are static'),
+      evictAfter: row(
+        refused('applies only to pods on Kubernetes; remove this field'),
+        applied(
+          '[evicts pods from an unreachable node](../tasks/kubernetes-pods.md#let-the-storage-move-a-pod)',
+        ),
+      ),
       autoReplaceAfter: row(
         applied('replaces an unreachable member'),
         refused('Kubernetes reschedules members itself; remove this field'),

@@ -126,6 +126,11 @@ export const maintenanceSchema = z.strictObject({
     .describe(
       'Replace a member that neither Belay nor its primary has reached for this long, from 10s to 30d. Needs a spare host, and pauses while many hosts are unreachable. Only on platform hosts.',
     ),
+  evictAfter: durationWithin('10s', '30d')
+    .optional()
+    .describe(
+      'Let Kubernetes evict a pod whose node has been unreachable for this long, from 10s to 30d, so that a storage such as Longhorn can move it. By default, the pod stays. A change restarts the pods. Only on platform kubernetes.',
+    ),
   acknowledgedAdvisories: z
     .array(
       z

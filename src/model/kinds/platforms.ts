@@ -60,6 +60,11 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
       path: 'spec.maintenance.autoReplaceAfter',
       message: `platform ${platform} reschedules members itself; remove this field`,
     });
+  if (textAt(spec, 'maintenance', 'evictAfter') !== undefined && platform !== 'kubernetes')
+    problems.push({
+      path: 'spec.maintenance.evictAfter',
+      message: 'applies only to pods on Kubernetes; remove this field',
+    });
   if (textAt(spec, 'maintenance', 'patches') === 'Automatic' && platform === 'zerops')
     problems.push({
       path: 'spec.maintenance.patches',

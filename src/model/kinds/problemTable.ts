@@ -342,7 +342,7 @@ const WARNINGS = {
     LimitNear: ['A member is near a limit of its host or server.', { delay: MINUTE }],
   }),
   ...group({ ...WARNING, category: 'Placement' }, {
-    Placement: ['The loss of one Kubernetes node would stop writes, or the control plane is on an unreachable node.', { prefix: 'placement: ' }],
+    Placement: ['The loss of one Kubernetes node would stop writes, the control plane is on an unreachable node, or the API server cannot call the webhooks that place and evict pods.', { prefix: 'placement: ' }],
     SharedHost: 'Members of a replica set share a host.',
     SharedFailureDomain: 'The loss of one failure domain would stop writes.',
     FailureDomainUnknown: 'Members may share a failure domain.',

@@ -45,8 +45,8 @@ export function withUnreachableNodes(scope: Scope, outcome: Outcome): Outcome {
     : { ...outcome, message: [outcome.message, nodes].filter(Boolean).join('. ') };
 }
 
-/** Sets the warnings and remedies, and records Events. `stranded` is about the control plane's own node. */
-export async function reportPlacement(scope: Scope, stranded?: Risk): Promise<readonly Risk[]> {
+/** Sets the warnings and remedies, and records Events. `ofRelease` are the risks of the control plane's node and of the webhooks. */
+export async function reportPlacement(scope: Scope, ofRelease: readonly Risk[]): Promise<readonly Risk[]> {
   const { resource, status, context } = scope;
   const { memberStates, remedies, warnings: before } = reportedIn({ ...resource.status, ...status });
   const placement: Placement = {
@@ -58,7 +58,7 @@ export async function reportPlacement(scope: Scope, stranded?: Risk): Promise<re
     // Not a dependency, or each node's heartbeat would start a reconcile.
     nodes: () => context.cache.related('Node', '').map(clusterNode),
   };
-  const risks = [...(stranded ? [stranded] : []), ...placementRisks(placement)].slice(0, MAX_RISKS);
+  const risks = [...ofRelease, ...placementRisks(placement)].slice(0, MAX_RISKS);
   status['remedies'] = unlessEmpty(withPlacementRemedies(remedies, deadNodeRemedies(placement), risks));
   for (const risk of risks) {
     const warning = riskWarning('Placement', risk);

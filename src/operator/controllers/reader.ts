@@ -45,6 +45,7 @@ export interface Context {
         readonly risks: readonly Risk[];
         readonly failure?: string | undefined;
         readonly stranded?: Risk | undefined;
+        readonly unreachableWebhooks?: Risk | undefined;
         findRisks(): Promise<readonly Risk[]>;
       }
     | undefined;

@@ -72,7 +72,14 @@ async function report(scope: Scope): Promise<readonly Risk[]> {
   for (const risk of risks)
     if (!before.some((known) => known.object === risk.object))
       await scope.event('Warning', risk.reason, riskText(risk));
-  const placement = await reportPlacement(scope, isOwnServer ? context.release?.stranded : undefined);
+  const ofRelease = [
+    isOwnServer ? context.release?.stranded : undefined,
+    context.release?.unreachableWebhooks,
+  ];
+  const placement = await reportPlacement(
+    scope,
+    ofRelease.filter((risk) => risk !== undefined),
+  );
   const problems = withRiskProblems(
     reportedIn({ ...resource.status, ...status }).problems,
     { DataAtRisk: risks, Placement: placement },

@@ -113,8 +113,9 @@ export class KubeClient {
     if (error) throw error;
   }
 
-  create(object: Manifest): Promise<KubeObject> {
-    return this.#send('POST', pathOf(object.kind, object.metadata.namespace), object);
+  create(object: Manifest, dryRun = false): Promise<KubeObject> {
+    const path = pathOf(object.kind, object.metadata.namespace) + (dryRun ? '?dryRun=All' : '');
+    return this.#send('POST', path, object);
   }
 
   replace(object: KubeObject, subresource: '' | '/status' = ''): Promise<KubeObject> {

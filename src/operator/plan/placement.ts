@@ -166,6 +166,7 @@ const OWN_REASONS = [
   'NodeUnreachable',
   'ControlPlaneNodeUnreachable',
   'ControlPlaneVolumeUnreachable',
+  'WebhookUnreachable',
 ];
 
 /** Replaces the earlier remedies of this file, and the control plane's advice about a node that it cannot name. */

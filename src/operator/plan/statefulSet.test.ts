@@ -163,3 +163,16 @@ test('pods tolerate a silent node for good, unless their template says otherwise
     { key: 'node.kubernetes.io/unreachable', operator: 'Exists', effect: 'NoExecute' },
   ]);
 });
+
+test('maintenance.evictAfter limits both tolerations, and its removal lifts the limit', () => {
+  const limits = (spec: Loose, current?: Loose): readonly unknown[] => {
+    const db = database(spec);
+    const defaults = { image: 'belay', imagePullSecrets: [], template: {} };
+    const agent = { isBelay: true, projectId: 'p', baseUrl: 'https://belay', caConfigMap: undefined };
+    const pod = podOf(statefulSetOf(db, db.groups[0]!, defaults, agent, false, current));
+    return listAt(pod, 'tolerations').map((toleration) => mapAt(toleration)['tolerationSeconds']);
+  };
+  const spec = { maintenance: { evictAfter: '5m' } };
+  expect(limits(spec, { spec: {} })).toEqual([300, 300]);
+  expect(limits({}, { spec: podOf(setOf(database(spec))) })).toEqual([undefined, undefined]);
+});

@@ -1,8 +1,10 @@
 /** The StatefulSet of a group. */
 
+import { SECOND } from '../../base/units.ts';
 import { RESERVED_STATEFULSET_FIELDS } from '../../model/convert/fieldTable.ts';
 import { ABSENT_CONTAINERS } from '../../model/convert/kubernetesRules.ts';
 import { type Loose, listAt, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import { millisOf } from '../../model/schema/quantity.ts';
 import type { Architecture } from './architecture.ts';
 import { withCacheSize } from './cacheSize.ts';
 import { hashOf } from './certificates.ts';
@@ -185,7 +187,8 @@ function podTemplate(
   if (old) return merged;
   const complete = merge({ ...merged.spec, ...derivedFields(merged.spec) }, defaultRequests(merged.spec));
   const template = { metadata, spec: complete };
-  return agent.isBelay ? withCacheSize(withNodeTolerations(template, current)) : template;
+  const { evictAfter } = database.model.maintenance;
+  return agent.isBelay ? withCacheSize(withNodeTolerations(template, current, evictAfter)) : template;
 }
 
 const NODE_TAINTS = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable'];
@@ -193,20 +196,26 @@ const NODE_TAINTS = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreach
 /**
  * Makes a pod tolerate an unreachable node. By default, Kubernetes deletes the pods of a node that has not
  * reached the API server for five minutes. That moves no StatefulSet's pod, but stops members that still
- * serve, all at once, when the node is back. A template's own tolerations of these taints take precedence.
- * Existing pods get the tolerations with their next image, because the tolerations must cause no restart.
+ * serve, all at once, when the node is back. Some storages do move a pod once it is terminating, so
+ * `evictAfter` limits the tolerations. A template's own tolerations of these taints take precedence.
+ * Existing pods get the default tolerations with their next image, because those must cause no restart.
  */
-function withNodeTolerations(template: Loose, current: Loose | undefined): Loose {
+function withNodeTolerations(
+  template: Loose,
+  current: Loose | undefined,
+  evictAfter: string | undefined,
+): Loose {
   const tolerationsOf = (pod: Loose): readonly unknown[] => listAt(pod, 'spec', 'tolerations');
   const lacks = (pod: Loose, key: string): boolean =>
     tolerationsOf(pod).every((toleration) => textAt(toleration, 'key') !== key);
   const keys = NODE_TAINTS.filter((key) => lacks(template, key));
-  if (current !== undefined && keys.some((key) => lacks(current, key))) {
+  if (evictAfter === undefined && current !== undefined && keys.some((key) => lacks(current, key))) {
     // A cached pod has no containers.
     const image = textAt(databaseContainer(current), 'image');
     if (image === undefined || image === textAt(databaseContainer(template), 'image')) return template;
   }
-  const added = keys.map((key) => ({ key, operator: 'Exists', effect: 'NoExecute' }));
+  const limit = evictAfter !== undefined && { tolerationSeconds: Math.ceil(millisOf(evictAfter) / SECOND) };
+  const added = keys.map((key) => ({ key, operator: 'Exists', effect: 'NoExecute', ...limit }));
   const tolerations = [...tolerationsOf(template), ...added];
   return { ...template, spec: { ...mapAt(template, 'spec'), tolerations } };
 }

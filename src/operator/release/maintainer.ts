@@ -32,7 +32,9 @@ import {
   type Release,
   releaseSchema,
   startFailure,
+  withoutEnforcer,
 } from './objects.ts';
+import { afterCheck, checkObject, isFailedCall, REACHABLE, type WebhookCheck } from './webhookCheck.ts';
 
 /** The annotation on a claim whose volume was created for the node of its first pod. */
 const SELECTED_NODE = 'volume.kubernetes.io/selected-node';
@@ -46,6 +48,7 @@ export class ReleaseMaintainer {
   failure: string | undefined;
   /** Present while the control plane is tied to an unreachable node. */
   stranded: Risk | undefined;
+  #webhookCheck: WebhookCheck = REACHABLE;
   onRisks = (): void => {};
   readonly #client: KubeClient;
   readonly #namespace: string;
@@ -86,6 +89,29 @@ export class ReleaseMaintainer {
         ),
       ),
     );
+  }
+
+  /** Present while the API server cannot call the webhooks. */
+  get unreachableWebhooks(): Risk | undefined {
+    return this.#webhookCheck.risk;
+  }
+
+  /** Makes the API server call a webhook. Never rejects. It is not part of `sync`, because a blocked call lasts until its timeout. */
+  async checkWebhooks(): Promise<void> {
+    await this.#attempt('check the webhooks', async () => {
+      const release = await this.#read();
+      const failure = await this.#client.create(checkObject(release), true).then(
+        () => undefined,
+        (error: unknown) => (isFailedCall(error) ? messageOf(error) : Promise.reject(error)),
+      );
+      const before = this.unreachableWebhooks;
+      this.#webhookCheck = afterCheck(this.#webhookCheck, release, failure);
+      const risk = this.unreachableWebhooks;
+      if (risk === before) return;
+      if (risk === undefined) this.#log.info('the API server reaches the webhooks again');
+      else this.#log.warn(riskText(risk), { reason: risk.reason });
+      this.onRisks();
+    });
   }
 
   async findRisks(known?: Release): Promise<readonly Risk[]> {
@@ -230,10 +256,11 @@ export class ReleaseMaintainer {
     if (stored === undefined) throw new Error(`${kind} ${name}.${namespace} does not exist`);
     const token = evictionToken(stored, key);
     const webhooks = completedWebhooks(stored, ca, token);
-    if (!equalValues(webhooks, stored['webhooks'])) {
+    const managedFields = withoutEnforcer(stored);
+    if (managedFields !== undefined || !equalValues(webhooks, stored['webhooks'])) {
       // Left behind by a deleted namespace, it would refuse evictions in the other watched ones.
       const owner = await this.#client.get('Namespace', '', namespace);
-      const metadata = { ...stored.metadata, ...(owner && deletedWith(owner)) };
+      const metadata = { ...stored.metadata, ...(owner && deletedWith(owner)), ...managedFields };
       await this.#client.replace({ ...stored, metadata, webhooks });
     }
     return token;

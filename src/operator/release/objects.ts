@@ -3,7 +3,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import type { Risk } from '../../model/kinds/risk.ts';
 import { kubectl } from '../../model/remedies/kubectl.ts';
-import type { Loose } from '../../model/schema/paths.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { issueFromNewCa, splitCombined } from '../../security/ca.ts';
 import { generateMasterKeyText } from '../../security/seal.ts';
 import { claimRisk, terminatingClaims } from '../plan/claims.ts';
@@ -118,6 +118,17 @@ export const completedWebhooks = (
       },
     ),
   );
+
+/**
+ * The metadata that ends the ownership of AKS's enforcer, if it has edited the webhooks before the chart turned it off. Otherwise Helm
+ * could never change `watchNamespaces` in their selectors.
+ */
+export function withoutEnforcer({ metadata }: KubeObject): Loose | undefined {
+  const all = listAt(metadata, 'managedFields');
+  const managedFields = all.filter((entry) => textAt(entry, 'manager') !== 'admissionsenforcer');
+  const isOff = metadata.annotations?.['admissions.enforcer/disabled'] === 'true';
+  return isOff && managedFields.length < all.length ? { managedFields } : undefined;
+}
 
 /** The metadata of an object that is deleted with `owner`. */
 export const deletedWith = ({ apiVersion, kind, metadata: { name, uid } }: KubeObject): Loose => ({

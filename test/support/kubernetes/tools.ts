@@ -80,6 +80,8 @@ export const unpackFromDebian = (name: string, packages: readonly string[]): Pro
 /** Includes the shell and the init process of the images. */
 export const installContainerd = (): Promise<string> => unpackFromDebian('debian', DEBIAN);
 
+export const installKubernetes = (): Promise<string> => installFromConda('conda', CONDA);
+
 export async function installTools(): Promise<void> {
-  await Promise.all([installFromConda('conda', CONDA), installContainerd()]);
+  await Promise.all([installKubernetes(), installContainerd()]);
 }

@@ -27,6 +27,10 @@
 {{- if not (regexMatch "^([a-z0-9]{32,64})?$" .Values.webhook.evictionToken) }}
 {{- fail "webhook.evictionToken must be empty, or 32 to 64 lower-case letters and digits" }}
 {{- end }}
+{{- $port := .Values.webhook.port | default 9443 | int }}
+{{- if or (lt $port 1024) (gt $port 65535) (eq $port 8080) }}
+{{- fail "webhook.port must be from 1024 to 65535, and not 8080, which serves the metrics" }}
+{{- end }}
 {{- if not (has (.Values.fsGroup | default "auto") (list "auto" "none")) }}
 {{- fail "fsGroup must be auto or none; set a number in podSecurityContext and database.podTemplate" }}
 {{- end }}

@@ -40,7 +40,7 @@ spec:
   policyTypes: [Ingress]
   ingress:
     # The API server calls the webhooks from an address that no selector can name.
-    - ports: [{port: 9443}]
+    - ports: [{port: {{ .Values.webhook.port | default 9443 }}}]
     {{- with $clients }}
     - ports: [{port: 8080}]
       from: {{ toJson . }}

@@ -1,6 +1,7 @@
 {{- $name := print .Release.Name "-operator" }}
 {{- $operator := .Values.operator }}
 {{- $vault := ($operator.vaultSecretBackend | default dict).enabled }}
+{{- $port := .Values.webhook.port | default 9443 }}
 {{- $labels := include "belay.labels" (list . "operator") }}
 {{- $template := deepCopy .Values.database.podTemplate }}
 {{- if not (include "belay.fsGroup" .) }}
@@ -80,6 +81,7 @@ spec:
             {{- end }}
             - --image-pull-policy={{ .Values.imagePullPolicy }}
             - --cluster-domain={{ .Values.clusterDomain }}
+            - --webhook-listen=0.0.0.0:{{ $port }}
             - --lease-name={{ $name }}
             - --pod-template=/etc/belay/pod-template.yaml
             - --release-config={{ $name }}
@@ -103,7 +105,7 @@ spec:
             - {name: SECRET_BACKEND, value: VAULT_BACKEND}
             {{- end }}
             {{- include "belay.items" $operator.env | nindent 12 }}
-          ports: [{name: metrics, containerPort: 8080}, {name: webhook, containerPort: 9443}]
+          ports: [{name: metrics, containerPort: 8080}, {name: webhook, containerPort: {{ $port }}}]
           startupProbe: {httpGet: {port: metrics, path: /readyz}, periodSeconds: 1, failureThreshold: 600}
           readinessProbe: {httpGet: {port: metrics, path: /readyz}, periodSeconds: 5, timeoutSeconds: 10}
           livenessProbe: {httpGet: {port: metrics, path: /healthz}, periodSeconds: 30, timeoutSeconds: 20}

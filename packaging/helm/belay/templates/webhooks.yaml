@@ -1,24 +1,43 @@
 {{- /* Takes (list ROOT NAME). The operator fills in caBundle, and the path that contains the eviction token. */}}
 {{- define "belay.webhook" }}
 {{- $root := first . -}}
-name: {{ last . }}.belay.dev
+{{- $name := last . -}}
+name: {{ $name }}.belay.dev
 admissionReviewVersions: [v1]
-timeoutSeconds: {{ if eq (last .) "place" }}5{{ else }}15{{ end }}
+timeoutSeconds: {{ has $name (list "place" "check") | ternary 5 15 }}
 clientConfig:
   service:
     name: {{ $root.Release.Name }}-webhook
     namespace: {{ quote $root.Release.Namespace }}
-    {{- if eq (last .) "place" }}
-    path: /place
-    {{- else if ne (last .) "evict" }}
+    {{- if has $name (list "place" "check") }}
+    path: /{{ $name }}
+    {{- else if ne $name "evict" }}
     path: /validate
     {{- end }}
-{{- if eq (last .) "drain" }}
-namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ quote $root.Release.Namespace }}}}
+{{- if has $name (list "drain" "check") }}
+namespaceSelector: {{ include "belay.selector" (list $root $name (dict "matchLabels" (dict "kubernetes.io/metadata.name" $root.Release.Namespace))) }}
 {{- else if not (has "*" $root.Values.watchNamespaces) }}
-namespaceSelector:
-  matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ include "belay.watched" $root }}}]
+{{- $watched := dict "key" "kubernetes.io/metadata.name" "operator" "In" "values" (include "belay.watched" $root | fromJsonArray) }}
+namespaceSelector: {{ include "belay.selector" (list $root $name (dict "matchExpressions" (list $watched))) }}
 {{- end }}
+{{- end }}
+
+{{- /*
+Takes (list ROOT NAME SELECTOR). Keeps the expressions that the cluster has added to this selector, as AKS does unless it is told
+not to. Whoever has added them owns the field, and Helm fails if it applies another value.
+*/}}
+{{- define "belay.selector" }}
+{{- $name := index . 1 }}
+{{- $selector := last . }}
+{{- $kind := eq $name "place" | ternary "MutatingWebhookConfiguration" "ValidatingWebhookConfiguration" }}
+{{- range (lookup "admissionregistration.k8s.io/v1" $kind "" (include "belay.globalName" (first .))).webhooks }}
+{{- $live := .namespaceSelector | default dict }}
+{{- $wanted := $selector.matchExpressions | default list | first }}
+{{- if and (eq .name (print $name ".belay.dev")) (deepEqual $live.matchLabels $selector.matchLabels) (or (not $wanted) (has $wanted ($live.matchExpressions | default list))) }}
+{{- $selector = $live }}
+{{- end }}
+{{- end }}
+{{- toJson $selector }}
 {{- end }}
 
 {{- if .Values.webhook.enabled }}
@@ -26,9 +45,12 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
   name: {{ include "belay.globalName" . }}
-  {{- with .Values.webhook.evictionToken }}
-  annotations: {belay.dev/eviction-token: {{ quote . }}}
-  {{- end }}
+  annotations:
+    # AKS would otherwise rewrite each namespaceSelector.
+    admissions.enforcer/disabled: "true"
+    {{- with .Values.webhook.evictionToken }}
+    belay.dev/eviction-token: {{ quote . }}
+    {{- end }}
 webhooks:
   - {{- include "belay.webhook" (list . "validate") | nindent 4 }}
     sideEffects: None
@@ -80,6 +102,12 @@ webhooks:
           'belay.dev/statefulset' in oldObject.spec.selector.?matchLabels.orValue({})
       - name: replicas-change
         expression: object.spec.?replicas.orValue(0) != oldObject.spec.?replicas.orValue(0)
+  # Matches only the dry run with which the operator finds out whether the API server can call it.
+  - {{- include "belay.webhook" (list . "check") | nindent 4 }}
+    sideEffects: None
+    failurePolicy: Fail
+    rules: [{apiGroups: [coordination.k8s.io], apiVersions: [v1], operations: [CREATE], resources: [leases]}]
+    objectSelector: {matchLabels: {belay.dev/webhook-check: {{ quote .Release.Name }}}}
   {{- if not .Values.server.postgresqlSecret }}
   # The control plane may be tied to its node by its volume, so it leaves after the members whose evictions it grants.
   - {{- include "belay.webhook" (list . "drain") | nindent 4 }}
@@ -101,6 +129,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
   name: {{ include "belay.globalName" . }}
+  annotations: {admissions.enforcer/disabled: "true"}
 webhooks:
   # Sends the pods of a database with spec.sites to their zones.
   - {{- include "belay.webhook" (list . "place") | nindent 4 }}
