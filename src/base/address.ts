@@ -21,7 +21,7 @@ export const LAST_PORT = 65_535;
 /** Null if another machine can reach one of the control plane's agent URLs. */
 export const loopbackWarning = (urls: readonly string[]): string | null =>
   urls.every((url) => /^https:\/\/(localhost|127(\.\d+){3}|\[::1\])(:|\/|$)/.test(url))
-    ? 'the control plane gives agents a loopback address, so only its own machine can join; for other hosts, run belay server with --agent-listen 0.0.0.0:7718 and --public-url'
+    ? 'the control plane gives agents a loopback address, so only its own machine can join; for other hosts, restart it with --public-url https://NAME:7718, and belay server also with --agent-listen 0.0.0.0:7718'
     : null;
 
 export interface ReservedPort {

@@ -59,6 +59,8 @@ const inputFields = {
   version: text,
   run: z.enum(['running', 'stopped']),
   hostname: text,
+  /** Replaces the address with which the member was created. */
+  address: text.exactOptional(),
   port: number,
   /**
    * Addresses to listen on besides loopback. `*` leaves them to the agent's `--bind-ip`. Without that flag it stands for all addresses,

@@ -63,8 +63,10 @@ export class MemberGoal {
    */
   publish(config: MemberGoalConfig): void {
     const { serviceId, paths, data, leaving } = this.#options;
-    const owner = this.#options.service()?.owner;
-    checkGoalConfig(config, { serviceId, owner, current: this.#config, leaving: leaving() });
+    const record = this.#options.service();
+    checkGoalConfig(config, { serviceId, owner: record?.owner, current: this.#config, leaving: leaving() });
+    if (record && config.address && config.address !== record.address)
+      this.#options.inventory.putService({ ...record, address: config.address });
     const text = JSON.stringify(encodeGoalConfig(config));
     const fresh = readText(paths.goalConfig) !== text;
     try {

@@ -144,7 +144,7 @@ const common = {
     .enum(['HostAddress', 'AllAddresses'])
     .optional()
     .describe(
-      "Where members on hosts listen besides loopback, unless their agent has --bind-ip. A new database uses the host's address. If omitted, a database keeps its setting. A change restarts the members.",
+      "Where members on hosts listen besides loopback, unless their agent has --bind-ip. A new database uses the host's address. If omitted, a database keeps its setting. A change restarts the members. With either value, members on localhost take their host's address once it has another one.",
     ),
   exposure: exposureSchema
     .optional()

@@ -32,6 +32,7 @@ import {
   planIdentity,
   planInitiate,
 } from './lifecycle/bootstrap/bootstrap.ts';
+import { planAddresses } from './lifecycle/membership/addresses.ts';
 import { planForcedReconfig } from './lifecycle/membership/forcedReconfig.ts';
 import { planMembership, planRepairsDuringBootstrap } from './lifecycle/membership/membership.ts';
 import { planRetirement, planUnusedRuntimes } from './lifecycle/membership/retirement.ts';
@@ -159,6 +160,7 @@ const BOOTSTRAP: readonly Planner[] = [
  */
 const MEMBERSHIP: readonly Planner[] = [
   planOplog,
+  planAddresses,
   unlessBackupsOnly(planMembership),
   planHorizons,
   planRetirement,

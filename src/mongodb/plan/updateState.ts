@@ -26,6 +26,7 @@ import type { Desired, Observed, PendingOperation, State } from './core/types.ts
 import { updateAdoption } from './external/adoption/update.ts';
 import { updateMigration } from './external/migration/update.ts';
 import { updateReplicaSets } from './lifecycle/bootstrap/bootstrap.ts';
+import { chooseAddresses, followAddresses } from './lifecycle/membership/addresses.ts';
 import { trackForks } from './lifecycle/membership/forcedReconfig.ts';
 import { updateReplacements } from './lifecycle/membership/replacements.ts';
 import { pruneRemoved, updateScale } from './lifecycle/membership/scale.ts';
@@ -71,6 +72,7 @@ const UPDATES: readonly StateUpdate[] = [
   ({ state, observed, now }) =>
     state.pending.reduce((next, pending) => trackPending(next, pending, observed, now), state),
   ({ state, observed }) => adoptRunningConfigs(state, observed),
+  followAddresses,
   fillVolumeSizes,
   clearLostRuntimes,
   recordStrayVolumes,
@@ -89,6 +91,7 @@ const UPDATES: readonly StateUpdate[] = [
   updateKeyfile,
   trackStops,
   updateClusterAuth,
+  chooseAddresses,
   updateGoal,
   trackResume,
   trackKeptVolumes,

@@ -110,6 +110,12 @@ export function upCommand(program: CliCommand): void {
     .option('--data <dir>', 'data directory (default: ~/.local/share/belay)')
     .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
     .option('--simulate', 'run the simulator instead of MongoDB')
+    .addOption(
+      new Option(
+        '--public-url <url...>',
+        'URLs at which other hosts join, such as https://db1.example.com:7718; sets the defaults of --agent-listen and --address, and later starts keep all three',
+      ).conflicts('container'),
+    )
     .option('--address <name>', 'hostname that members on this machine advertise', 'localhost')
     .option('--no-color', 'disable coloured output')
     .option('--apply <file>', 'apply these documents at each start')
@@ -127,12 +133,18 @@ export function upCommand(program: CliCommand): void {
       '--start-from <backup>',
       'with --container, what an empty volume gets: latest, empty, a backup with its oplog, or trial for the latest data without new backups (default: latest)',
     )
-    .action(async (o) => {
+    .action(async (o, command) => {
       if (o.startFrom !== undefined && !o.container) throw usage('--start-from needs --container');
-      const run = o.container
-        ? (await import('./container/start.ts')).runContainer
-        : (await import('./up.ts')).up;
-      await run(withStore(o, program.io), program.io);
+      const options = withStore(o, program.io);
+      if (o.container) return (await import('./container/start.ts')).runContainer(options, program.io);
+      const given = (name: 'agentListen' | 'address'): string | undefined =>
+        command.getOptionValueSource(name) === 'default' ? undefined : o[name];
+      const addresses = {
+        publicUrl: o.publicUrl,
+        agentListen: given('agentListen'),
+        address: given('address'),
+      };
+      await (await import('./up.ts')).up(options, addresses, program.io);
     });
 }
 

@@ -34,12 +34,20 @@ import { mcpInstaller } from '../install/mcpInstaller.ts';
 import { shutDown, surviveFullDisk, untilSignal } from './lifetime.ts';
 import { type ControlPlaneFlags, maintenanceOf, signInOf } from './serverOptions.ts';
 import { adminContext, applyStartupFiles } from './startupFile/apply.ts';
+import {
+  type AddressFlags,
+  addressesOf,
+  ownAgentUrl,
+  saveAddresses,
+  withSavedAddresses,
+} from './upAddresses.ts';
 
 export interface UpOptions extends ControlPlaneFlags, NetworkFlags {
   readonly data?: string;
   readonly binDir?: string;
   readonly simulate?: boolean;
   readonly address: string;
+  readonly publicUrl?: readonly string[];
   readonly color?: boolean;
   readonly apply?: string;
   readonly secrets?: string;
@@ -103,7 +111,8 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
       dataDir: agentDir,
       name: LOCAL_HOST,
       ...options.agent,
-      urls: server.agentUrls,
+      urls: options.server.publicUrls ? [ownAgentUrl(options.agentListen)] : server.agentUrls,
+      forgottenUrls: [...server.agentUrls, ...(membership?.urls ?? [])],
       ...(join === null ? {} : { joinToken: new Secret(join.token), caFingerprint: join.caFingerprint }),
       labels: {},
       log,
@@ -207,6 +216,7 @@ export async function openLocal(
     const mcp = options.simulate ? null : mcpInstaller(options, io.env, path.join(dataDir, 'server'));
     const server = {
       signIn,
+      ...(options.publicUrl && { publicUrls: options.publicUrl }),
       catalog: options.catalog,
       site: options.site,
       metricHistory,
@@ -224,11 +234,18 @@ export async function openLocal(
 }
 
 /** Runs until SIGINT or SIGTERM. */
-export async function up(options: UpOptions, io: Io): Promise<void> {
-  const terminal = terminalOf(io, options.color === false);
-  const dataDir = path.resolve(options.data ?? defaultDataDirectory(io.env));
+export async function up(flags: UpOptions, given: AddressFlags, io: Io): Promise<void> {
+  const terminal = terminalOf(io, flags.color === false);
+  const dataDir = path.resolve(flags.data ?? defaultDataDirectory(io.env));
+  const addresses = withSavedAddresses(given, dataDir);
+  const options = { ...flags, ...addressesOf(addresses) };
   lockDataDirectory(dataDir);
   const local = await openLocal(options, io, dataDir);
+  try {
+    saveAddresses(addresses, dataDir);
+  } catch (error) {
+    terminal.err(`warning: the next start needs --public-url again: ${(error as Error).message}`);
+  }
   const { url, tokenFile, caFile, agentUrls, maintenancePort } = local.server;
   // The link signs in as an admin, so it stays out of log files.
   const link = io.outIsTty
@@ -242,6 +259,8 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
     `console         ${link ?? url}   ${link ? 'single use; for another link' : 'to sign in'}: belay console`,
   );
   terminal.out(`agents          ${agentUrls.join(' ')}`);
+  if (options.publicUrl)
+    terminal.out(`address         ${options.address}   to add a host: belay host token NAME`);
   if (maintenancePort !== null)
     terminal.out(`maintenance     grpc${tls ? 's' : ''}://localhost:${maintenancePort}`);
   terminal.out(`data            ${dataDir}`);

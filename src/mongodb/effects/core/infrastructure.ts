@@ -12,7 +12,7 @@ import { done, member, notPlaced, restartPrecondition, type Work } from './work.
 
 export async function deploy(work: Work, name: string, version: string): Promise<Effect> {
   const target = member(work, name);
-  const { address, port } = target;
+  const [address, port] = [target.nextAddress ?? target.address, target.port];
   if (address === null || port === null) throw notPlaced(name);
   const runtime = { ...resource(work, name, 'serviceId'), address, port };
   const spec = await memberSpec(work, name, version);

@@ -16,6 +16,8 @@ export interface HashedConfig {
   readonly clusterAuthMode?: ClusterAuthMode | undefined;
   /** Where the member listens. Absent for all addresses. */
   readonly listenOn?: 'HostAddress' | undefined;
+  /** See `Goal.address`. */
+  readonly address?: string | undefined;
   readonly tlsMode: TlsMode;
   /** The mongod options. */
   readonly config: Loose;

@@ -12,6 +12,7 @@ import { expiryGoal } from './activity/restore.ts';
 import { authModeField, clusterAuthModeOf } from './clusterAuth.ts';
 import { formatConfigHash, stable } from './configHash.ts';
 import { fingerprintKeys, keysOf } from './keyIds.ts';
+import { LOCALHOST, localHostOf } from './localhost.ts';
 import {
   type ComponentKey,
   componentOf,
@@ -31,9 +32,11 @@ export function configFingerprint(
   configServers?: string,
   clusterAuthMode: ClusterAuthMode = 'keyFile',
   confined = false,
+  address?: string,
 ): string {
   return formatConfigHash({
     listenOn: confined ? 'HostAddress' : undefined,
+    address,
     ...authModeField(clusterAuthMode),
     keys: fingerprintKeys(keys),
     tlsMode: desired.tlsMode,
@@ -80,10 +83,20 @@ export function goalOf(
   const tlsMode =
     underWay && together && !stuck && current[0] !== undefined ? current[0] : nextTlsMode(current, wanted);
   const confined = isConfined(state, desired);
-  const phase = { tlsMode, keys: keysOf(state), clusterAuthMode: clusterAuthModeOf(state), confined };
+  const address =
+    state.members.find((m) => m.nextAddress)?.nextAddress ??
+    (localHostOf(state) === null ? state.goal?.address : undefined);
+  const phase = {
+    tlsMode,
+    keys: keysOf(state),
+    clusterAuthMode: clusterAuthModeOf(state),
+    confined,
+    address,
+  };
   return {
     tlsMode,
     ...(confined && { confined }),
+    ...(address && { address }),
     hash: hashOf(desired, { role: 'replicaSet' }, phase),
     ...(desired.sharded === null
       ? {}
@@ -107,6 +120,7 @@ interface Phase {
   readonly keys: readonly string[];
   readonly clusterAuthMode: ClusterAuthMode;
   readonly confined: boolean;
+  readonly address: string | undefined;
 }
 
 /** The routers' fingerprint includes the list of config servers. */
@@ -135,12 +149,12 @@ function shardHashes(desired: Desired, phase: Phase): Pick<Goal, 'shards'> {
 function hashOf(
   desired: Desired,
   of: ComponentKey,
-  { tlsMode, keys, clusterAuthMode, confined }: Phase,
+  { tlsMode, keys, clusterAuthMode, confined, address }: Phase,
   configServers?: string,
 ): string {
   const known = hashes.get(desired) ?? new Map<string, string>();
   hashes.set(desired, known);
-  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode} ${keys} ${clusterAuthMode} ${confined} ${configServers}`;
+  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode} ${keys} ${clusterAuthMode} ${confined} ${address} ${configServers}`;
   const there = known.get(key);
   if (there !== undefined) return there;
   const { mongodConfig, memoryBytes, cpus } = componentOf(desired, of) ?? desired;
@@ -150,6 +164,7 @@ function hashOf(
     configServers,
     clusterAuthMode,
     confined,
+    address,
   );
   known.set(key, hash);
   return hash;
@@ -208,8 +223,8 @@ export function restartToken(state: Pick<State, 'operation'>, member: MemberStat
   return member?.activated?.restartToken ?? null;
 }
 
-function bindIpOf({ confined }: Goal, { address }: MemberState): readonly string[] {
-  if (address === null || address === 'localhost') return [];
+function bindIpOf({ confined }: Goal, address: string | null): readonly string[] {
+  if (address === null || address === LOCALHOST) return [];
   return confined ? ['*', address] : ['*'];
 }
 
@@ -224,6 +239,7 @@ export function configInputs(
   const component = componentOf(desired, member) ?? desired;
   const expiry = expiryGoal(state, member);
   const { diskTimeout } = timingOf(desired);
+  const address = member.nextAddress ?? member.address;
   const servers = member.role === 'router' ? configServerList(state) : null;
   return {
     configVersion,
@@ -238,7 +254,8 @@ export function configInputs(
     run: 'running',
     hostname: serviceHostname(desired, member.name),
     port: member.port ?? 0,
-    bindIp: bindIpOf(goal, member),
+    ...(goal.address && address && { address }),
+    bindIp: bindIpOf(goal, address),
     tlsMode: goal.tlsMode,
     ...authModeField(clusterAuthModeOf(state)),
     cacheGb: cacheGb(component),

@@ -108,6 +108,7 @@ export type Reason =
   | 'TlsChanged'
   | 'ClusterAuthChanged'
   | 'ExposureChanged'
+  | 'AddressChanged'
   | 'VersionChanged'
   | 'Restoring'
   | 'RaisingTerm'

@@ -2,6 +2,7 @@ import { hostPort, LAST_PORT, type ReservedPort } from '../../../base/address.ts
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
+import { adoptionObstacle, isAdopting } from '../../../mongodb/plan/core/activity/adoption.ts';
 import { isTooShortForTls, SHORT_NAME } from '../../../mongodb/plan/core/certificates/missing.ts';
 import type { PlacementError } from '../../../mongodb/plan/core/decisions.ts';
 import {
@@ -11,6 +12,12 @@ import {
   sameKindOfDomain,
 } from '../../../mongodb/plan/core/failureDomains.ts';
 import { FIRST_PORT } from '../../../mongodb/plan/core/limits.ts';
+import {
+  LOCALHOST,
+  localHostOf,
+  routableAddress,
+  staysOnLocalhost,
+} from '../../../mongodb/plan/core/localhost.ts';
 import { taskText } from '../../../mongodb/plan/core/maintenanceLocks.ts';
 import { blocked, wait } from '../../../mongodb/plan/core/planner.ts';
 import { retryOf } from '../../../mongodb/plan/core/state.ts';
@@ -63,7 +70,7 @@ export function placeAll(
     used.push({ name, host: host.value.name, port: port.value, group, retired: false });
     placed.set(member.name, {
       host: host.value.name,
-      address: host.value.address,
+      address: host.value.name === localHostOf(input.state) ? LOCALHOST : host.value.address,
       port: port.value,
       portFixed: input.desired.port !== null,
     });
@@ -116,10 +123,18 @@ function chooseHost(
   if (hosts.length === 0) {
     return err(blocked('NoHosts', 'no host has joined', ADD_HOST, manual('use this machine with belay up')));
   }
-  const eligible = hosts.filter((h) => isEligible(input, h, own, replacement));
-  if (eligible.length === 0) {
-    return err(blocked('NoHosts', ...explainNoHost(input, own, replacement)));
-  }
+  const localOn = localHostOf(input.state);
+  const address = staysOnLocalhost(member) ? null : routableAddress(input);
+  // A database that stays on localhost has only one host.
+  const onlyOn = address === null ? localOn : null;
+  const usable = hosts.filter((h) => isEligible(input, h, replacement, localOn));
+  const eligible = usable.filter((h) => onlyOn === null || h.name === onlyOn);
+  const free = usable.find((h) => h.connected && !isLocal(h) && h.name !== localOn);
+  const wouldShare =
+    own.length > 0 && replacement === null && input.state.phase === 'running' && !isAdopting(input.state);
+  if (onlyOn !== null && free !== undefined && (eligible.length === 0 || wouldShare))
+    return err(confinedToLocalhost(input, member, onlyOn, free.name));
+  if (eligible.length === 0) return err(blocked('NoHosts', ...explainNoHost(input, replacement)));
   const peers = own.filter((u) => u.name !== replacement?.of);
   const inSite = hostsInSite(input, eligible, member);
   if (!inSite.ok) return inSite;
@@ -178,6 +193,10 @@ function chooseHost(
       blocked('NoHosts', `host ${best.name} has the address ${best.address}, and ${SHORT_NAME}`, manual(fix)),
     );
   }
+  if (address !== null)
+    return err(
+      wait('NoHostAvailable', `${member.name} will be scheduled when the members advertise ${address}`),
+    );
   return best.maintenance === undefined ? ok(best) : err(inMaintenance(best.name, best.maintenance, member));
 }
 
@@ -195,27 +214,40 @@ function inMaintenance(
 function isEligible(
   input: PlacementInput,
   host: Machine,
-  own: Used,
   replacement: Replacement | null,
+  localOn: string | null,
 ): boolean {
   if (!host.schedulable || !matchesPlacement(input.desired, host)) return false;
   if (replacement === null) return true;
   if (!isAllowedTarget(replacement, host)) return false;
   // A replacement must use the same kind of address as the rest of its replica set.
-  const localOn = localHost(input, own);
-  return localOn === null ? !isLocal(host) : host.name === localOn;
+  return !isLocal(host) || host.name === localOn;
 }
 
-/** The replica set's host, if its members use localhost. */
-const localHost = (input: PlacementInput, own: Used): string | null =>
-  machinesOf(input.observed).find((h) => isLocal(h) && own.some((u) => u.host === h.name))?.name ?? null;
+/** Host `free` could run the member, but cannot reach the others. */
+function confinedToLocalhost(
+  input: PlacementInput,
+  member: MemberState,
+  localOn: string,
+  free: string,
+): PlacementError {
+  const cause = `${member.name} cannot run on host ${free}: the members on ${localOn} advertise localhost, which other hosts cannot reach`;
+  const stay = editSpec(
+    `to keep all members on one host, set spec.placement.hosts to [${localOn}]`,
+    'spec.placement.hosts',
+  );
+  const fix = staysOnLocalhost(member)
+    ? 'use belay move, which first gives the members the address of their host'
+    : (adoptionObstacle(input.state, input.desired) ??
+      `give host ${localOn} a routable address: restart belay up with --public-url https://NAME:7718, or its agent with --address NAME`);
+  return blocked('NoHosts', cause, manual(fix), ...(member.replacement ? [] : [stay]));
+}
 
 const ADD_HOST: Remedy = { action: 'AddHost', description: 'add a host' };
 
 /** The message and remedies when no host is eligible. */
 function explainNoHost(
   input: PlacementInput,
-  own: Used,
   replacement: Replacement | null,
 ): readonly [string, Remedy, ...Remedy[]] {
   const join = editSpec('specify hosts that have joined: belay get hosts', 'spec.placement.hosts');
@@ -233,17 +265,16 @@ function explainNoHost(
       `no host matches spec.placement (${wanted})`,
       labels.length === 0 ? join : manual('set these metadata.labels on a Host, or change the selector'),
     ];
-  const localOn = localHost(input, own);
-  if (localOn !== null)
-    return [
-      `the members on ${localOn} advertise localhost, which other hosts cannot reach`,
-      manual('recreate the database on hosts with a routable address: belay agent --address NAME'),
-    ];
   const target = machinesOf(input.observed).find((h) => h.name === replacement.host);
   if (replacement.host !== null && target === undefined)
     return [`host ${replacement.host} does not exist`, join];
   if (target !== undefined && !target.schedulable)
     return [`host ${target.name} is unschedulable`, manual('set spec.unschedulable of the host to false')];
+  if (target !== undefined && isLocal(target))
+    return [
+      `host ${target.name} advertises localhost, which other hosts cannot reach`,
+      manual('restart its agent with --address NAME'),
+    ];
   const { avoidHosts, avoidDomains = [] } = replacement;
   const excluded = [...avoidHosts, ...avoidDomains];
   const avoided = excluded.length === 0 ? '' : `, excluding ${excluded.join(', ')}`;
@@ -264,7 +295,7 @@ function explainNoHost(
 }
 
 // MongoDB requires that all members of a replica set use localhost, or none.
-const isLocal = (h: Machine): boolean => h.address === 'localhost';
+const isLocal = (h: Machine): boolean => h.address === LOCALHOST;
 
 function spread(
   candidates: readonly Machine[],

@@ -20,6 +20,7 @@ import { rangeWarnings } from '../../../mongodb/plan/preview/archive.ts';
 import { withBackupPreview } from '../../../mongodb/plan/preview/backup.ts';
 import { cutoverWarnings, withMigrationPreview } from '../../../mongodb/plan/preview/migration.ts';
 import { type DetailedPreview, detailedPreview } from '../../../mongodb/plan/preview/preview.ts';
+import { sharedHostWarnings } from '../../../mongodb/plan/preview/sharedHosts.ts';
 import { monthlyDownloads } from '../../../mongodb/plan/protection/backup/catalog/readBackStatus.ts';
 import { conversionWarnings } from '../../../mongodb/plan/protection/backup/conversion.ts';
 import { syncWarnings } from '../../../mongodb/plan/repair/initialSync.ts';
@@ -161,6 +162,7 @@ export async function planOperation(
       ...(spec.type === 'Replace' || spec.type === 'Move'
         ? await siteWarnings(deps, cluster, cluster, seen)
         : []),
+      ...sharedHostWarnings(scene, seen.state),
       ...cutoverWarnings(scene, operation.spec),
       ...(spec.type === 'Resync' || spec.type === 'Replace' || spec.type === 'Move'
         ? syncWarnings(scene, spec.member)
@@ -222,6 +224,7 @@ async function previewOf(
       ...backupWarnings(scene),
       ...downloadWarnings(scene, object, current),
       ...rangeWarnings(scene, preview.steps),
+      ...sharedHostWarnings(scene, planned.state),
       ...(await siteWarnings(deps, isKind(current, 'MongoDB') ? current : null, object, planned)),
       ...warnings,
     ],

@@ -176,6 +176,14 @@ function interruption(input: PlannerInput, view: MemberView, members: readonly M
   const { voters } = quorumOf(members);
   const wanted = wantedOf(input, view).filter((m) => m.votes === 1).length;
   const needed = isRouter(view.member) ? 1 : majority(wanted);
+  const { nextAddress } = view.member;
+  if (nextAddress !== undefined)
+    return memberBlocked(
+      name,
+      'WouldInterrupt',
+      `${name} must restart to listen on ${nextAddress} before the database gets other members, which interrupts it`,
+      editSpec('set spec.maintenance.interruption: Allowed', 'spec.maintenance.interruption'),
+    );
   if (wanted > voters && wanted - 1 >= needed) {
     const detail = `restart of ${name} is waiting until the replica set has ${wanted} voting members; with ${voters} it would lose its majority`;
     return wait('WouldLoseMajority', detail, name);

@@ -13,6 +13,7 @@ import {
 } from '../../core/certificates/need.ts';
 import { assignedAuthMode, clusterAuthModeOf } from '../../core/clusterAuth.ts';
 import { nextVersion } from '../../core/configDelivery.ts';
+import { parseConfigHash } from '../../core/configHash.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import type { Decision, Reason, Step } from '../../core/decisions.ts';
 import { awaitsStoppedPeers } from '../../core/guard.ts';
@@ -437,6 +438,7 @@ const upgradePurpose = (input: PlannerInput, member: MemberState): string =>
 
 function reloadPurpose(state: State, { activated }: MemberState, reason: Reason): string {
   const { goal } = state;
+  if (reason === 'AddressChanged') return `add the address ${goal?.address ?? 'localhost'} to`;
   if (reason === 'ClusterAuthChanged')
     return `clusterAuthMode ${assignedAuthMode({ activated })} → ${clusterAuthModeOf(state)} on`;
   if (reason === 'KeyfileRotation')
@@ -458,6 +460,7 @@ function reasonOf(input: PlannerInput, member: MemberState): Reason {
   if (goal !== null && member.activated?.configHash === goalHash(goal, member)) return 'RestartRequested';
   if (assignedAuthMode(member) !== clusterAuthModeOf(input.state)) return 'ClusterAuthChanged';
   if (member.activated?.tlsMode !== goal?.tlsMode) return 'TlsChanged';
+  if (parseConfigHash(member.activated?.configHash)?.address !== goal?.address) return 'AddressChanged';
   const sameKeys = keysIn(member.activated?.configHash).join() === keysOf(input.state).join();
   return sameKeys ? 'ConfigurationChanged' : 'KeyfileRotation';
 }

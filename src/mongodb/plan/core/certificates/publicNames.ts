@@ -20,5 +20,7 @@ export const lacksPublicName = (member: MemberState): boolean =>
   externalNames(member).some((name) => !isCertifiedFor(member, name));
 
 /** The names by which peers and clients reach a member. Its certificate, issued or supplied, must cover all of them. */
-export const requiredNames = ({ address, publicNames = [] }: MemberState): readonly string[] =>
-  address === null ? publicNames : [address, ...publicNames];
+export const requiredNames = ({ address, nextAddress, publicNames = [] }: MemberState): readonly string[] => [
+  ...new Set([address ?? [], nextAddress ?? []].flat()),
+  ...publicNames,
+];

@@ -69,6 +69,8 @@ export interface MemberState extends MemberExposure, MemberDamage, MemberSeeding
   readonly host: string | null;
   /** The address that peers and clients use. Known after provisioning. */
   readonly address: string | null;
+  /** The address that is taking the place of localhost. The member listens on it before it advertises it. */
+  readonly nextAddress?: string | undefined;
   readonly port: number | null;
   /** Ports that the member has failed to bind since it last ran. Placement avoids them. */
   readonly lostPorts?: readonly number[];
@@ -221,6 +223,8 @@ export interface Goal {
   readonly tlsMode: TlsMode;
   /** Members listen only on their host's address and on loopback. */
   readonly confined?: true;
+  /** The address for which the members have left localhost, or are leaving it. It stays, because it is part of the fingerprints. */
+  readonly address?: string;
   /** Fingerprints by role in a sharded cluster, so that a change restarts only the affected members. */
   readonly roles?: Readonly<Record<Exclude<MemberRole, 'replicaSet'>, string>>;
   /** By shard index, the fingerprints that differ from that of the role. */

@@ -4,6 +4,7 @@ import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { holdsNewShards } from '../../core/activity/shardRemoval.ts';
 import { hasDamagedFiles } from '../../core/damage.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, views } from '../../core/interpret.ts';
+import { isChangingAddress } from '../../core/localhost.ts';
 import { membersIn } from '../../core/memberIndex.ts';
 import { holdsMembership } from '../../core/operations/membership.ts';
 import { runningWork } from '../../core/operations/running.ts';
@@ -148,6 +149,8 @@ function withNewMembers(
   group: Group,
   missing: readonly DesiredMember[],
 ): State {
+  // New members wait until the others have left localhost.
+  if (isChangingAddress(state)) return state;
   const first = state.nextMemberIndex[group.name] ?? 0;
   const added = missing.map((slot, i) => inSiteOf(desired, slot, plannedMember(group, first + i)));
   return withAddedMembers(state, group, added);

@@ -4,6 +4,7 @@ import { hasDamagedFiles, peerInContact } from '../../core/damage.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { guardPrimary, predatesReconfig, type Refusal, refuse } from '../../core/guard.ts';
 import { configOf, hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
+import { nextHost } from '../../core/localhost.ts';
 import { holderOf } from '../../core/maintenanceLocks.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import {
@@ -78,7 +79,16 @@ const votingHosts = (config: ReplSetConfig | null): readonly string[] =>
   votersOf(config?.members ?? []).map((row) => row.host);
 
 const contains = (config: ReplSetConfig, member: MemberState): boolean =>
-  config.members.some((row) => row.host === memberHost(member));
+  config.members.some((row) => row.host === memberHost(member) || row.host === nextHost(member));
+
+/** The configuration with each member under its present address, so that a rename does not count as a change of members. */
+function withCurrentNames(config: ReplSetConfig, views: readonly MemberView[]): ReplSetConfig {
+  const members = config.members.map((row) => {
+    const view = views.find(({ member }) => nextHost(member) === row.host);
+    return { ...row, host: (view && memberHost(view.member)) ?? row.host };
+  });
+  return { ...config, members };
+}
 
 function guardReconfig(step: Reconfig, cluster: Cluster): Refusal | null {
   const members = viewsOfSet(cluster, step.replicaSet);
@@ -90,12 +100,13 @@ function guardReconfig(step: Reconfig, cluster: Cluster): Refusal | null {
   )
     return refuse('Stale', 'the replica set configuration has changed');
   const set = managedSet(cluster.state, members, config);
-  const limit = votingLimit(set, step.config.members);
+  const next = withCurrentNames(step.config, members);
+  const limit = votingLimit(set, next.members);
   if (limit !== null) return refuse('VotesChanged', limit);
   const primary = primaryOf(members);
   if (primary !== null && !contains(step.config, primary.member))
     return refuse('NotSecondary', `${primary.member.name} is primary and must step down first`);
-  const safe = keepsMajority(set, step.config.members);
+  const safe = keepsMajority(set, next.members);
   return safe ? null : refuse('WouldLoseMajority', 'no healthy majority before or after the change');
 }
 
