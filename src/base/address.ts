@@ -9,6 +9,12 @@ export function splitHostPort(text: string): { readonly address: string; readonl
   return { address: text.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), port: Number(text.slice(colon + 1)) };
 }
 
+/** `localhost:PORT` with `address`, if there is one. Any other `host:port` stays. */
+export function renamedHost(host: string, address: string | undefined): string {
+  const { address: old, port } = splitHostPort(host);
+  return address !== undefined && old === 'localhost' ? hostPort(address, port) : host;
+}
+
 /** The address stands for all addresses of the machine. */
 export const isWildcard = (address: string): boolean => address === '0.0.0.0' || address === '::';
 

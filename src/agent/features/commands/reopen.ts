@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Db, Long } from 'mongodb';
+import { renamedHost } from '../../../base/address.ts';
 import { equalValues } from '../../../base/equal.ts';
 import { ignoreRefusal } from '../../../driver/command.ts';
 import { OPLOG } from '../../../driver/oplog.ts';
@@ -23,7 +24,7 @@ export async function reopenReplicaSet(
   { remove, epoch }: CommandOf<'reopenReplicaSet'>,
 ): Promise<CommandOutcome> {
   const db = (): Db => admin(context, internalLogin(context.config));
-  await removeMembers(db, remove);
+  await removeMembers(db, remove, context.config.address);
   const refusal = await notPrimary(context);
   if (refusal !== null) return refusal;
   const { config } = await db().command({ replSetGetConfig: 1 });
@@ -48,12 +49,14 @@ export async function reopenReplicaSet(
  * Data that was set aside can list members that have been deleted since, and may have no majority with them. They only
  * lose their votes if a write concern mode needs their tags, because the server refuses to remove a mode that is in use.
  */
-async function removeMembers(db: () => Db, hosts: readonly string[]): Promise<void> {
+async function removeMembers(db: () => Db, hosts: readonly string[], address?: string): Promise<void> {
   const config: ReplSetConfig = (await db().command({ replSetGetConfig: 1 }))['config'];
-  const staying = config.members.filter(({ host }) => !hosts.includes(host));
+  // It can also be from before the members left localhost.
+  const rows = config.members.map((row) => ({ ...row, host: renamedHost(row.host, address) }));
+  const staying = rows.filter(({ host }) => !hosts.includes(host));
   const members = Object.values(modesOf(config.settings)).every((mode) => satisfiesMode(mode, staying))
     ? staying
-    : config.members.map((row) => (staying.includes(row) ? row : { ...row, votes: 0, priority: 0 }));
+    : rows.map((row) => (staying.includes(row) ? row : { ...row, votes: 0, priority: 0 }));
   if (!equalValues(members, config.members))
     await db().command({ replSetReconfig: { ...config, members }, force: true });
 }

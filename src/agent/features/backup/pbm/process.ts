@@ -70,6 +70,8 @@ interface Settings {
   readonly endpoint: Endpoint;
   /** A name in the member's certificate, if it may lack 127.0.0.1. */
   readonly host?: string | undefined;
+  /** The member has left localhost. pbm-agent reads the member's name only when it starts. */
+  readonly renamed?: true;
   readonly login: Login;
   readonly storageCaPem: string;
   readonly mongodVersion: string;

@@ -7,6 +7,7 @@ import { type Millis, SECOND } from '../../../../base/units.ts';
 import { codeOf, timeLimit } from '../../../../driver/command.ts';
 import { obtainPbm, type PbmBuild } from '../../../../install/pbm/installer.ts';
 import type { BackupGoal } from '../../../../protocol/backups.ts';
+import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import type { Login, MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import type { PbmFacts, PbmInventory } from '../../../../protocol/pbm/contract.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
@@ -122,13 +123,13 @@ export class Sidecar {
         process.status = { agent: 'starting', message: 'waiting for mongod to become primary or secondary' };
       return false;
     }
-    await this.#runAgent(goal, config);
+    await this.#runAgent(goal, config, database.config);
     if (process.ready && database.primary !== null) await this.#resumeSlicing(config, database.primary);
     return process.ready;
   }
 
   /** Starts pbm-agent, or restarts it if its settings have changed. */
-  async #runAgent(goal: BackupGoal, config: MemberGoalConfig): Promise<void> {
+  async #runAgent(goal: BackupGoal, config: MemberGoalConfig, set: ReplSetConfig | null): Promise<void> {
     const { unmounted, signal } = this.#session;
     const endpoint = clusterEndpoint(config);
     const login = await this.#login(goal, endpoint);
@@ -144,6 +145,7 @@ export class Sidecar {
         ...(goal.physicalRestore && { restoreCacheGb: config.cacheGb }),
         ...(goal.keyFile && { hasKeyFile: true }),
         host: config.certificateName,
+        ...(config.address && !set?.members[0]?.host.startsWith('localhost:') && { renamed: true }),
         storagePaths: goal.storagePaths?.filter((path) => !unmounted.some((marker) => marker.path === path)),
       },
       () => this.#isIdle(),

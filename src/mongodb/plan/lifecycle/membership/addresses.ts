@@ -6,7 +6,7 @@
  * The members keep listening on loopback, where a driver with the old connection string learns the new names.
  */
 
-import { hostPort } from '../../../../base/address.ts';
+import { renamedHost } from '../../../../base/address.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
@@ -15,6 +15,7 @@ import { parseConfigHash } from '../../core/configHash.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import {
   configOf,
+  configRowOf,
   isConfigStale,
   isHealthy,
   type MemberView,
@@ -133,18 +134,18 @@ function rename(input: PlannerInput): Decision | null {
   const views = membersIn(input.all, set.name);
   const [config, primary] = [configOf(views), primaryOf(views)];
   if (config === null || primary === null || isConfigStale(set, views)) return null;
-  if (!views.every((view) => isHealthy(view, views))) return null;
+  if (views.some((view) => configRowOf(view, views) !== null && !isHealthy(view, views))) return null;
   const address = primary.member.nextAddress ?? LOCALHOST;
-  const portOf = (host: string): number | null | undefined =>
-    views.find(({ member }) => memberHost(member) === host)?.member.port;
-  const stranger = config.members.find(({ host }) => !portOf(host));
+  const stranger = config.members.find(({ host }) =>
+    views.every(({ member }) => memberHost(member) !== host),
+  );
   if (stranger !== undefined)
     return blocked(
       'NoHosts',
       `${set.name} cannot advertise ${address}, because Belay does not manage its member ${stranger.host}`,
       manual('remove that member with rs.remove()'),
     );
-  const members = config.members.map((row) => ({ ...row, host: hostPort(address, portOf(row.host) ?? 0) }));
+  const members = config.members.map((row) => ({ ...row, host: renamedHost(row.host, address) }));
   const change = `rename the members from ${LOCALHOST} to ${address}; drivers follow by themselves`;
   const step: Step = {
     kind: 'reconfig',

@@ -3,6 +3,7 @@
  * so a member that missed the switch cannot replicate with the others; for X.509, see `separation.ts`.
  */
 
+import { renamedHost } from '../../../../base/address.ts';
 import { DAY } from '../../../../base/units.ts';
 import type { DataGoal } from '../../../../protocol/dataDirectory.ts';
 import { dataForkOf } from '../../core/activity/forks.ts';
@@ -50,9 +51,15 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
   let state = setsAside ? withKeptData(input, restore, { directories: describeData(input) }) : input.state;
   state = cancelOperations(settleMembers({ ...input, state }, target === undefined), restore, input);
   const hold = state.restore?.hold;
-  const hosts = state.members.filter((member) => !prepared || keptMember(target, member)).map(memberHost);
+  // Kept data can be from before the members left localhost.
+  const named = (host: string): string => renamedHost(host, state.goal?.address);
+  const hosts = state.members
+    .filter((member) => !prepared || keptMember(target, member))
+    .map((member) => named(memberHost(member) ?? ''));
   const listed = prepared ? configsOf(prepared).flatMap(({ members }) => members) : (target?.members ?? []);
-  const gone = listed.flatMap(({ host }) => (host === null || hosts.includes(host) ? [] : host));
+  const gone = listed.flatMap(({ host }) =>
+    host === null || hosts.includes(named(host)) ? [] : named(host),
+  );
   state = withRestore(
     withActive(endPreparation(state), {
       touched: true,
