@@ -89,7 +89,7 @@ isolated(
       expect(plan.out).toContain(`rename the members from localhost to ${CONTROL}`);
       await db.change({ members: 3 });
       const { members } = await db.replicaSetConfig();
-      expect(members.map(({ host }) => host.split(':')[0])).toEqual([CONTROL, 'db2', 'db3']);
+      expect(members.map(({ host }) => host.split(':')[0]).sort()).toEqual([CONTROL, 'db2', 'db3']);
       expect((await db.journal()).filter(({ step }) => step === 'reload')).toHaveLength(1);
 
       // A new client finds the primary on another host through the first address.

@@ -425,7 +425,7 @@ spec:
                 duplicateServiceObjects: {description: Has no effect in a single cluster., type: boolean}
                 port: {description: Port of the first member on a host; additional members on that host use the following ports. Defaults to the first free ports from 27017., x-kubernetes-preserve-unknown-fields: true}
                 placement: {description: "Hosts that members can be scheduled on, and how members are spread across them.", x-kubernetes-preserve-unknown-fields: true}
-                listenOn: {description: "Where members on hosts listen besides loopback, unless their agent has --bind-ip. A new database uses the host's address. If omitted, a database keeps its setting. A change restarts the members.", x-kubernetes-preserve-unknown-fields: true}
+                listenOn: {description: "Where members on hosts listen besides loopback, unless their agent has --bind-ip. A new database uses the host's address. If omitted, a database keeps its setting. A change restarts the members. With either value, members on localhost take their host's address once it has another one.", x-kubernetes-preserve-unknown-fields: true}
                 exposure: {description: "External access to the database. If omitted, the database is private.", x-kubernetes-preserve-unknown-fields: true}
                 resources: {description: CPU and memory per member., x-kubernetes-preserve-unknown-fields: true}
                 storage: {description: Data volume of each member., x-kubernetes-preserve-unknown-fields: true}
