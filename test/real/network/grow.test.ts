@@ -85,7 +85,6 @@ isolated(
       expect(stack.mongods()).toEqual(pids);
 
       const plan = await stack.belay(['plan', '-f', '-'], JSON.stringify(db.document({ members: 3 })));
-      console.log(plan);
       expect(plan.out).toContain(`rename the members from localhost to ${CONTROL}`);
       await db.change({ members: 3 });
       const { members } = await db.replicaSetConfig();
@@ -97,12 +96,11 @@ isolated(
       await writer.use(await connect());
       await writer.proceeds();
       const report = await writer.stop();
-      console.log(report);
+      console.log(`longest pause of writes: ${report.longestGapMillis} ms`);
       expect(report).toMatchObject({ lost: 0 });
-      expect(report.longestGapMillis).toBeLessThan(10 * SECOND);
+      expect.soft(report.longestGapMillis).toBeLessThan(10 * SECOND);
 
       await expectRestorableNow(() => db.status());
-      console.log(await stack.run('describe', 'mongodb', 'shop'));
       expect(await db.status()).toMatchObject({ backup: { restorable: [{}] } });
       await stack.run('restore', 'create', 'shop', '--time', before, '--yes');
       const ids = await db.withClient((client) => client.db('shop').collection('orders').distinct('_id'));
