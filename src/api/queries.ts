@@ -11,6 +11,7 @@ import {
   slowQueryReport,
   unusedIndexReport,
 } from '../protocol/queries.ts';
+import { revertExample } from '../protocol/revert.ts';
 import { DATABASE, flagParameter, integerParameter, PAGE_LIMIT, routes, textParameter } from './route.ts';
 
 const reported = (text: string): z.ZodNullable<z.ZodString> => z.string().nullable().describe(text);
@@ -96,6 +97,19 @@ export const QUERIES = routes('monitoring', {
         .describe('List the collections of this database.'),
     },
     responses: { 200: ['Sorted, without system collections', namespacesSchema] },
+  },
+  // A viewer may not read them, because they have values of documents.
+  listRevertExamples: {
+    route: 'GET namespaces/{ns}/restores/{name}/examples',
+    summary: 'List some of the changes that the preview of a revert has found',
+    role: 'operator',
+    audit: 'secret-read',
+    responses: {
+      200: [
+        'Empty once the member has run another preview or its agent has restarted',
+        z.object({ items: z.array(revertExample) }),
+      ],
+    },
   },
   listSlowQueries: {
     route: `GET ${DATABASE}/slow-queries`,

@@ -11,6 +11,7 @@ const LIMITATIONS = {
   withholding: 'stop a member whose data must not be served',
   /** Includes counting the archived writes. */
   replayProofs: 'prove all oplog since a snapshot',
+  revert: 'take back single writes',
   lockOut: 'list users or end their connections',
   newAddress: 'move a member from localhost to another address',
 } as const;

@@ -16,6 +16,7 @@ import {
   shardKeys,
   slowShapes,
 } from './queryStatistics.ts';
+import { MAX_REVERT_EXAMPLES, revertExample } from './revert.ts';
 import { flag, list, number, type ObjectOf, text, union } from './schema.ts';
 import { drainFacts } from './shardRemoval.ts';
 
@@ -62,6 +63,7 @@ export const monitorQuery = union('kind', {
   diskUsage: { serviceId: text },
   /** Each namespace is `db.collection` or `db.*`. */
   collectionFiles: { serviceId: text, namespaces: list(text) },
+  revertExamples: { serviceId: text, requestId: text },
   swapRisks: { serviceId: text, namespaces: list(text) },
   copySpace: { serviceId: text, namespaces: list(text) },
   /** `namespaces` is as in the command `compact`. */
@@ -174,6 +176,8 @@ const resultSchemas = {
   diskUsage: z.object({ usage: diskUsage.nullable() }),
   collectionFiles,
   copySpace,
+  /** Empty unless the member has recently run that preview. */
+  revertExamples: list(revertExample, MAX_REVERT_EXAMPLES),
   swapRisks: list(swapRisk),
   collectionSpace: list(collectionSpace),
   log: logPage,

@@ -1,5 +1,6 @@
 /** The search of a saved oplog for writes that destroyed data, or for all writes. Its results have names and counts, and no values. */
 import { z } from 'zod';
+import { WRITE_SOURCES } from '../model/kinds/revert.ts';
 import { flag, list, number, type ObjectOf, object, text } from './schema.ts';
 
 /** A burst has at least this many deletes or updates of one collection in one second. */
@@ -17,6 +18,10 @@ export const WRITE_FIELDS = {
       'The count includes buckets of a time series collection. Each has up to about 1,000 measurements.',
     ),
   position: text.describe('A restore to this oplog position has none of its effects.'),
+  until: text.exactOptional().describe('For deletes and updates: the oplog position after the last one.'),
+  sources: list(z.enum(WRITE_SOURCES))
+    .exactOptional()
+    .describe('For deletes and updates: how they were sent.'),
   recurring: flag.describe('The collection often has such writes, as from a TTL index.'),
   copyable: flag.describe('It is a collection that can be restored under a new name.'),
 };

@@ -6,6 +6,7 @@ import { type ProofVerdict, proofVerdictSchema } from '../model/kinds/proof.ts';
 import { type IndexChange, type RehearsalResult, rehearsalResult } from '../model/kinds/rehearsal.ts';
 import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { type Omissions, omissionsSchema } from '../model/kinds/restoreOmissions.ts';
+import { type Revert, type RevertResult, revertResultSchema, revertSchema } from '../model/kinds/revert.ts';
 import { login } from './login.ts';
 import { keyCopies } from './readBack.ts';
 import {
@@ -173,6 +174,15 @@ const recoveryJob = union('kind', {
     from: list(text),
     cluster: object({ router: routerAccess }).exactOptional(),
   },
+  /** Takes back writes from the target time on. It is reported with the kind `collection`. */
+  revert: { ...jobFields, namespaces: list(text), revert: revertSchema as z.ZodType<Revert> },
+  /** Undoes the revert with the request id `by`, or drops what that needs. It is reported with the kind `collection`. */
+  reverted: {
+    action: z.enum(['undo', 'drop']),
+    by: text,
+    namespaces: list(text),
+    skipChecks: flag.exactOptional(),
+  },
   /** Samples the members, and runs the samples on a copy. The saved oplog is read until `time` if the members lack it. */
   rehearsal: {
     ...jobFields,
@@ -191,6 +201,8 @@ export type RehearsalJob = Extract<RecoveryJob, { kind: 'rehearsal' }>;
 export type ProofJob = Extract<RecoveryJob, { kind: 'proof' }>;
 export type CollectionJob = Extract<RecoveryJob, { kind: 'collection' | 'collections' }>;
 export type ReplacedJob = Extract<RecoveryJob, { kind: 'replaced' }>;
+export type RevertJob = Extract<RecoveryJob, { kind: 'revert' }>;
+export type RevertedJob = Extract<RecoveryJob, { kind: 'reverted' }>;
 
 export const recoveryCommands = {
   /** Done once the job is on disk. Repeating it restarts a job that failed with the fault `transient`, unless it is a rehearsal. */
@@ -291,6 +303,7 @@ export const recoveryReport = object({
   /** The period of a collection restore's swap, if it had one. */
   swap: swapPeriod.exactOptional(),
   omissions: (omissionsSchema as z.ZodType<Omissions>).exactOptional(),
+  revert: (revertResultSchema as z.ZodType<RevertResult>).exactOptional(),
 });
 export type RecoveryReport = z.output<typeof recoveryReport>;
 

@@ -108,7 +108,11 @@ export class Job {
     let remaining = Math.max(1, replicaSets.size);
     const recover: typeof withNamespaces = async (_, { source }, __, work) => {
       const recovered = replicaSets.get(source.replicaSet) ?? client;
-      const result = await work({ client: recovered, namesIn: (db) => namesIn(recovered.db(db)) });
+      const result = await work({
+        client: recovered,
+        last: { ts: 0n, term: 0n },
+        namesIn: (db) => namesIn(recovered.db(db)),
+      });
       if (--remaining === 0) await this.afterCopy?.();
       return result;
     };

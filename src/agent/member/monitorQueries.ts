@@ -37,6 +37,8 @@ export async function answerMonitor(
       return { usage: await diagnostics.diskUsage() };
     case 'collectionFiles':
       return diagnostics.collectionFiles(query.namespaces);
+    case 'revertExamples':
+      return member.features.recoveries.examplesOf(query.requestId);
     case 'swapRisks':
       return diagnostics.swapRisks(query.namespaces);
     case 'copySpace':

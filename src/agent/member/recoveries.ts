@@ -15,6 +15,7 @@ import type {
   RouterAccess,
 } from '../../protocol/recovery.ts';
 import { UNRELATED } from '../../protocol/restoreCause.ts';
+import type { RevertExample } from '../../protocol/revert.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { readMemory } from '../../system/memory.ts';
 import { isSmall, memoryBudget } from '../../system/memoryBudget.ts';
@@ -39,6 +40,7 @@ import { withResolvedSources } from '../features/snapshotRestore/continuation.ts
 import { prepareDirectory } from '../features/snapshotRestore/dataDirectory.ts';
 import { proveSnapshot } from '../features/snapshotRestore/proof/job.ts';
 import { checkSource } from '../features/snapshotRestore/replay.ts';
+import { endRevert, revertWrites } from '../features/snapshotRestore/revert/job.ts';
 import {
   faultOf,
   type MemberAccess,
@@ -74,7 +76,14 @@ const STAGES: Readonly<Record<RecoveryStage, string>> = {
 const FIRST_STAGES: Partial<Record<RecoveryJob['kind'], RecoveryStage>> = {
   rehearsal: 'sample',
   replaced: 'copy',
+  reverted: 'copy',
 };
+
+function reportedKind({ kind }: RecoveryJob): RecoveryReport['kind'] {
+  const isCollection =
+    kind === 'collections' || kind === 'replaced' || kind === 'revert' || kind === 'reverted';
+  return isCollection ? 'collection' : kind;
+}
 
 interface RecoveryOptions extends MemberContext {
   /** The reports are stored here, in the service's directory. */
@@ -122,6 +131,8 @@ export class Recoveries {
   readonly #store: JobStore<Entry>;
   readonly #runner: JobRunner<Entry>;
   #commands: Promise<unknown> = Promise.resolve();
+  /** Those of the latest preview of a revert. They outlast its job, and never reach the disk. */
+  #examples: { readonly requestId: string; readonly list: readonly RevertExample[] } | undefined;
 
   constructor(options: RecoveryOptions) {
     this.#options = options;
@@ -152,6 +163,10 @@ export class Recoveries {
 
   get reports(): readonly RecoveryReport[] {
     return [...this.#store.entries.values()].map((entry) => this.#report(entry));
+  }
+
+  examplesOf(requestId: string): readonly RevertExample[] {
+    return this.#examples?.requestId === requestId ? this.#examples.list : [];
   }
 
   #report({ report }: Entry): RecoveryReport {
@@ -214,7 +229,7 @@ export class Recoveries {
       shortages: (known?.shortages ?? 0) + (known?.report.outOfMemory ? 1 : 0),
       report: {
         requestId,
-        kind: job.kind === 'collections' || job.kind === 'replaced' ? 'collection' : job.kind,
+        kind: reportedKind(job),
         ...('directory' in job && { directory: job.directory }),
         state: 'running',
         stage,
@@ -259,7 +274,7 @@ export class Recoveries {
     load.runningJobs++;
     const stopWatching = watchJob({
       report: () => entry.report,
-      directory: () => (job.kind === 'check' || job.kind === 'replaced' ? undefined : directory),
+      directory: () => (['check', 'replaced', 'reverted'].includes(job.kind) ? undefined : directory),
       changed,
       abort,
     });
@@ -397,6 +412,7 @@ export class Recoveries {
       | 'rehearsal'
       | 'replayBytes'
       | 'proof'
+      | 'revert'
     >
   > {
     if (job.kind === 'directory') {
@@ -420,6 +436,18 @@ export class Recoveries {
       const { config, installMongod: install } = this.#options;
       const rehearsal = await runRehearsal(context, job, { config, install });
       return { message: rehearsal.report.message, rehearsal };
+    }
+    if (job.kind === 'revert' || job.kind === 'reverted') {
+      const { requestId } = entry.report;
+      const run = {
+        context,
+        key: recoveryKey(requestId),
+        live: liveDatabase(this.#options.config, undefined),
+        keepExamples: (list: readonly RevertExample[]) => {
+          this.#examples = { requestId, list };
+        },
+      };
+      return job.kind === 'revert' ? revertWrites(run, job) : endRevert(run, job);
     }
     const message = await restoreCollections(context, job, {
       live: liveDatabase(this.#options.config, job.cluster?.router),

@@ -1,6 +1,6 @@
 /** The oplog does not say which statement wrote an entry, so a burst is recognised by its rate. */
 import { MIN_BURST_WRITES } from '../../protocol/oplogSearch.ts';
-import type { Finding } from './findings.ts';
+import { extend, type Finding } from './findings.ts';
 
 /** A second belongs to a burst if it has this many times the usual writes, and `MIN_BURST_WRITES` more. */
 const FACTOR = 3;
@@ -34,7 +34,7 @@ export class WriteRate {
       this.#burstEnd = second;
     }
     if (this.burst === undefined) this.#usual = DECAY * this.#usual + (1 - DECAY) * writes.count;
-    else if (second <= this.#burstEnd + 1) this.burst.count += writes.count;
+    else if (second <= this.#burstEnd + 1) extend(this.burst, writes);
     this.#previous = writes;
     return ended;
   }

@@ -4,7 +4,7 @@ import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { WriteRate } from './bursts.ts';
 import type { OplogEvent } from './digest.ts';
 import { Drops } from './drops.ts';
-import type { Finding, Findings } from './findings.ts';
+import { extend, type Finding, type Findings } from './findings.ts';
 import { Sweeps } from './sweeps.ts';
 
 const MAX_UNKNOWN_COMMANDS = 1_000;
@@ -106,7 +106,7 @@ export class Detector {
   #addWrites(key: string, writes: Finding): void {
     const earlier = this.#writes.get(key);
     if (earlier === undefined) this.#writes.set(key, { ...writes });
-    else earlier.count += writes.count;
+    else extend(earlier, writes);
   }
 
   #beginSecond(second: number): void {

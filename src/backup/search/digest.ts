@@ -8,6 +8,7 @@ import {
   INTERNAL_COMMANDS,
   type Operation,
   operationOf,
+  sourceOf,
 } from '../../collections/oplog/operation.ts';
 import type { Outline } from '../../collections/oplog/outline.ts';
 import { RawDocument } from '../../collections/rawDocument.ts';
@@ -62,7 +63,7 @@ interface Target {
   readonly isApplication: boolean;
   readonly isSystem: boolean;
   hasBuckets: boolean;
-  /** By `sourceOf`. */
+  /** By `slotOf`. */
   readonly writes: Finding[];
 }
 
@@ -70,7 +71,7 @@ interface Target {
  * Numbers the kinds of deletes and updates. deleteMany and updateMany are not retryable, which separates them from an
  * application's single writes and from its transactions.
  */
-function sourceOf(op: string, entry: Outline): number {
+function slotOf(op: string, entry: Outline): number {
   const first = op === 'd' ? 0 : 3;
   if (!entry.hasTxnNumber) return first;
   return first + (entry.op === 'c' ? 2 : 1);
@@ -187,15 +188,18 @@ export class Digest {
     // An insert into a time series collection updates a bucket.
     const counts = hasBuckets ? op === 'd' : !isSystem && (op === 'd' || op === 'u');
     if (!counts) return;
-    const source = sourceOf(op, entry);
-    let found = writes[source];
+    const slot = slotOf(op, entry);
+    let found = writes[slot];
     if (found === undefined) {
       found = this.#finding(op === 'd' ? 'delete' : 'update', `${db}.${collection}`, entry.ts);
       if (hasBuckets) found.buckets = true;
-      writes[source] = found;
-      const key = `${source} ${db}.${collection}`;
+      found.source = sourceOf(entry.hasTxnNumber, entry.op === 'c');
+      writes[slot] = found;
+      const key = `${slot} ${db}.${collection}`;
       this.#events.push({ kind: 'writes', key, isRetryable: entry.hasTxnNumber, found });
     }
     found.count++;
+    found.lastSecond = entry.second;
+    found.lastIncrement = entry.increment;
   }
 }

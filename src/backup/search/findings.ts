@@ -1,5 +1,6 @@
 /** A bounded list of the destructive writes that a search has found. */
 import { timeOf } from '../../collections/oplog/timestamp.ts';
+import type { WriteSource } from '../../model/kinds/revert.ts';
 import { type DestructiveWrite, MAX_FOUND_WRITES } from '../../protocol/oplogSearch.ts';
 import { withRunStarts } from '../../protocol/writeRuns.ts';
 
@@ -12,6 +13,17 @@ export interface Finding extends Pick<DestructiveWrite, 'kind' | 'namespace'> {
   recurring: boolean;
   copyable: boolean;
   buckets?: true;
+  /** Only for deletes and updates: how they were sent, and the timestamp of the last one. */
+  source?: WriteSource;
+  lastSecond?: number;
+  lastIncrement?: number;
+}
+
+/** Adds later writes to a finding. */
+export function extend(whole: Finding, { count, lastSecond = 0, lastIncrement = 0 }: Finding): void {
+  whole.count += count;
+  whole.lastSecond = lastSecond;
+  whole.lastIncrement = lastIncrement;
 }
 
 export const finding = (kind: Finding['kind'], namespace: string, ts: bigint): Finding => ({

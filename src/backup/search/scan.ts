@@ -134,11 +134,15 @@ export class Scan {
     ];
   }
 
-  #present({ ts, ...write }: Finding, sweep: Finding | undefined): FoundWrite {
+  #present(
+    { ts, source, lastSecond, lastIncrement = 0, ...write }: Finding,
+    sweep: Finding | undefined,
+  ): FoundWrite {
     const writtenAt = this.#detector.writtenAt(ts) ?? this.#newest?.preview.writtenAt(ts);
     return {
       ...write,
       position: formatPosition(ts),
+      ...(source && { sources: [source], until: `${lastSecond}:${lastIncrement + 1}` }),
       ...(writtenAt !== undefined && { writtenAt }),
       ...(sweep && { sweep: formatPosition(sweep.ts) }),
     };

@@ -5,7 +5,7 @@
 import { MIN_BURST_WRITES } from '../../protocol/oplogSearch.ts';
 import { namePattern } from '../../protocol/writeRuns.ts';
 import { secondOf } from './bursts.ts';
-import { type Finding, Findings, finding } from './findings.ts';
+import { extend, type Finding, Findings, finding } from './findings.ts';
 
 /** The longest pause within a sweep. It exceeds the TTL monitor's period, so that its passes are seen as one routine. */
 const PAUSE_SECONDS = 120;
@@ -69,7 +69,7 @@ function visit(sweep: OpenSweep, writes: Finding): void {
   if (isNewVisit || isBurst) visited.lastVisit = second;
   visited.hasBurst ||= isBurst;
   visited.lastSecond = second;
-  visited.writes.count += writes.count;
+  extend(visited.writes, writes);
   sweep.isRoutine = visited.visits > MAX_VISITS || sweep.collections.size > MAX_COLLECTIONS;
   if (sweep.isRoutine) sweep.collections.clear();
 }

@@ -60,3 +60,9 @@ export const INTERNAL_COMMANDS: ReadonlySet<string> = new Set([
 
 /** A change of the FCV to or from 9.0 converts each time series collection with this command. The UUID and the buckets stay. */
 export const CONVERT_TIME_SERIES = 'upgradeDowngradeViewlessTimeseries';
+
+/** How a client has sent a write. `isBatch` says that the entry is an `applyOps`. */
+export function sourceOf(hasTxnNumber: boolean, isBatch: boolean): 'plain' | 'retryable' | 'transaction' {
+  if (!hasTxnNumber) return 'plain';
+  return isBatch ? 'transaction' : 'retryable';
+}

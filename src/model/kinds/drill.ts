@@ -45,9 +45,11 @@ function collectionProblem(text: string): string | undefined {
 
 export const applicationCollection = (): z.ZodString => checkedText('shop.orders', collectionProblem);
 
+export const queryFilter = (): z.ZodString => checkedText('{}', filterProblem);
+
 const querySchema = z.strictObject({
   collection: applicationCollection().describe('Collection to query, as "db.collection".'),
-  filter: checkedText('{}', filterProblem)
+  filter: queryFilter()
     .default('{}')
     .describe('Query filter as a string of Extended JSON. Operators that run JavaScript are refused.'),
   minCount: wholeNumber(1, 1e12).default(1).describe('The drill fails if fewer documents match.'),

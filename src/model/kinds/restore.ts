@@ -15,6 +15,7 @@ import { allowLessProtectionField } from './protection.ts';
 import { replaySchema } from './replay.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
 import { omissionsSchema } from './restoreOmissions.ts';
+import { revertResultSchema, revertSchema } from './revert.ts';
 
 /** Not defaults of the schema, so that the specs of stored Restores stay equal to their files. */
 export const RESTORE_DEFAULTS = { keepFor: '24h', startWithin: '30m' } as const;
@@ -78,6 +79,11 @@ const restoreSpec = z.strictObject({
     .describe(
       'Put the collections in namespaces in the place of the current ones, which are kept for an undo. The database stays online. Snapshots only.',
     ),
+  revert: revertSchema
+    .optional()
+    .describe(
+      'Take back writes to the collections in namespaces, beginning at oplogPosition or pointInTime. The database stays online, and later writes win. Snapshots of replica sets only.',
+    ),
   users: z
     .enum(['Include', 'Only'])
     .optional()
@@ -140,6 +146,7 @@ const restoreStatus = z.strictObject({
     .describe("Whether the restore of a snapshot skipped the oplog's file."),
   replay: replaySchema.optional(),
   omissions: omissionsSchema.optional().describe('What a restore of collections has left out.'),
+  revert: revertResultSchema.optional().describe('The result of a revert, of its preview or of its undo.'),
   pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
   startedAt: timestampText().optional().describe('Start time.'),
   finishedAt: timestampText().optional().describe('Completion time.'),

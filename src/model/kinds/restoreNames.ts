@@ -10,12 +10,14 @@ export interface RestoreNames {
 /** The new names of a restore in place. */
 export const OLD_NAMES = '*.*';
 
-/** Whether a Restore copies collections, or only their users, from a snapshot into the running database. */
+/** Whether a Restore copies collections, or only their users or earlier values, from a snapshot into the running database. */
 export const copiesCollections = (spec: {
   readonly restoreAs?: unknown;
   readonly replace?: unknown;
+  readonly revert?: unknown;
   readonly users?: unknown;
-}): boolean => spec.restoreAs !== undefined || spec.replace === true || spec.users === 'Only';
+}): boolean =>
+  (spec.restoreAs ?? spec.revert) !== undefined || spec.replace === true || spec.users === 'Only';
 
 /** The most entries in `spec.namespaces`. */
 export const MAX_NAMESPACES = 1_000;

@@ -14,6 +14,7 @@ import {
   newNameOf,
   type RestoreNames,
 } from './restoreNames.ts';
+import { revertProblems } from './revert.ts';
 
 /** Leaves room for the prefix of a time series collection's buckets. */
 const MAX_NEW_NAME = MAX_NAMESPACE_BYTES - 'system.buckets.'.length;
@@ -29,7 +30,8 @@ function nameProblem(name: string, limit: number): string | null {
 }
 
 function oldNamesProblem(from: readonly string[]): string | null {
-  if (from.length === 0) return 'must name a collection or a database with spec.restoreAs or spec.replace';
+  if (from.length === 0)
+    return 'must name a collection or a database with spec.restoreAs, spec.replace or spec.revert';
   if (from.length > MAX_NAMESPACES)
     return `must have at most ${MAX_NAMESPACES} entries; select an application database with "db.*"`;
   for (const name of from) {
@@ -106,6 +108,7 @@ export function restoreRules(document: Loose): {
         'namespaces',
         'restoreAs',
         'replace',
+        'revert',
         'users',
       ]
         .filter(given)
@@ -117,6 +120,11 @@ export function restoreRules(document: Loose): {
     problems.push(problem('previousData', 'must be Keep or Discard with spec.undo'));
   if (given('keepFor') && spec['previousData'] === 'Discard')
     problems.push(problem('keepFor', 'has no effect when spec.previousData is Discard; remove one of them'));
+  if (given('revert') && !given('undo')) {
+    const namesProblem = oldNamesProblem(listAt(spec, 'namespaces').map(String));
+    if (namesProblem !== null) problems.push(problem('namespaces', namesProblem));
+    return { problems: [...problems, ...revertProblems(spec, given)], warnings: [] };
+  }
   if (given('users') && !given('undo')) problems.push(...userProblems(spec, given));
   const warnings: Problem[] = [];
   if (given('replace') && given('restoreAs'))

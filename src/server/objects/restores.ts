@@ -23,7 +23,7 @@ import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog/r
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
 import { previewLoss } from '../../mongodb/plan/protection/collectionRestore/preview.ts';
 import { collectionRequest } from '../../mongodb/plan/protection/collectionRestore/replaced.ts';
-import { SWAPPING } from '../../mongodb/plan/protection/collectionRestore/status.ts';
+import { REVERTING, SWAPPING } from '../../mongodb/plan/protection/collectionRestore/status.ts';
 import { swapProblems } from '../../mongodb/plan/protection/collectionRestore/swaps.ts';
 import { acceptRestore } from '../../mongodb/plan/protection/restore/accept.ts';
 import { restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
@@ -188,7 +188,7 @@ export async function passwordProblems(
 export function refuseRunningRestore(object: StoredObject): void {
   if (!isKind(object, 'Restore')) return;
   const { metadata, spec, status } = object;
-  const isCopying = copiesCollections(spec) && status?.stage !== SWAPPING;
+  const isCopying = copiesCollections(spec) && status?.stage !== SWAPPING && status?.stage !== REVERTING;
   if (status?.state !== 'Running' || status.stage === PREPARING || isCopying) return;
   throw new BelayError('Refused', `restore ${metadata.name} is running and cannot be cancelled`, {
     fix: 'wait until it has ended, or delete its database',
@@ -237,6 +237,7 @@ export async function restoreSettingsWarnings(
     // A collection that is restored under another name has no TTL.
     const names = { from: namespaces, to: restore.restoreAs ?? OLD_NAMES };
     const keepsNames = namespaces.every((name) => newNameOf(names, name) === name);
+    if (restore.revert) return [];
     const contents = keepsNames ? contentNotes(input.state, { ...request, source }, true) : [];
     const backup = await deps.store.get(backupKeyOf(key.namespace, restore));
     const { problem } = backup?.status ?? {};

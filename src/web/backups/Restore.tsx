@@ -128,6 +128,7 @@ function Flow({ database, points }: Props): ReactNode {
       <When database={database} points={points} moment={moment} choose={choose} oplogEnd={oplogEnd}>
         {moment.kind === 'write' && (
           <WriteSearch
+            database={database}
             search={search}
             end={oplogEnd}
             chosen={moment.write}

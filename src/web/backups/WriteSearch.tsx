@@ -4,6 +4,7 @@ import { Button, Group, NativeSelect } from '@mantine/core';
 import { skipToken, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useMemo, useState } from 'react';
 import type { DestructiveWrites, WriteRow } from '../../api/oplogSearch.ts';
+import { revertObstacle } from '../../api/revert.ts';
 import { DAY, HOUR, type Millis, SECOND } from '../../base/units.ts';
 import {
   cutText,
@@ -15,12 +16,14 @@ import {
   targetText,
 } from '../../model/display/destructiveWrites.ts';
 import { MIN_BURST_WRITES } from '../../protocol/oplogSearch.ts';
+import { useRequest } from '../api/action.ts';
 import { at, call } from '../api/client.ts';
 import type { MongoDB } from '../api/types.ts';
 import { utc } from '../ui/format.ts';
 import { Failure, Pill, SmallButton, Table } from '../ui/parts.tsx';
 import { beforeRow, isRowOf } from './restoreChoice.ts';
 import type { ChosenWrite, Moment, Period } from './restoreForm.ts';
+import { TakeBack } from './TakeBack.tsx';
 
 export interface Search {
   readonly period: Period | undefined;
@@ -100,6 +103,7 @@ const Target = ({ row }: { row: WriteRow }): ReactNode =>
   );
 
 interface Props {
+  readonly database: MongoDB;
   readonly search: Search;
   /** The end of the saved oplog. */
   readonly end: Millis;
@@ -110,9 +114,27 @@ interface Props {
   readonly addNames: (names: readonly string[]) => void;
 }
 
-export function WriteSearch({ search, end, chosen, choose, selection, addNames }: Props): ReactNode {
+export function WriteSearch({
+  database,
+  search,
+  end,
+  chosen,
+  choose,
+  selection,
+  addNames,
+}: Props): ReactNode {
   const { period, report, rows, error, start } = search;
   const [length, setLength] = useState('Last hour');
+  const [reverted, setReverted] = useState<WriteRow>();
+  // A request without an end has the newest writes uploaded, and answers with the period that then is saved.
+  const begin = useRequest(async () => {
+    const query = { since: Math.max(0, end - PERIODS[length]!), limit: MAX_ROWS };
+    const saved = await call('GET namespaces/{ns}/mongodb/{name}/destructive-writes', {
+      ...at(database.metadata),
+      query,
+    });
+    start({ since: Date.parse(saved.since), until: Date.parse(saved.until) });
+  });
   const isRunning = period !== undefined && error === null && !report?.done;
   const selected = new Set(selection);
   return (
@@ -124,10 +146,7 @@ export function WriteSearch({ search, end, chosen, choose, selection, addNames }
           data={Object.keys(PERIODS)}
           onChange={({ target }) => setLength(target.value)}
         />
-        <Button
-          variant="default"
-          onClick={() => start({ since: Math.max(0, end - PERIODS[length]!), until: end })}
-        >
+        <Button variant="default" loading={begin.isPending} onClick={() => begin.mutate(undefined)}>
           Find drops and bursts
         </Button>
         <span className="muted small" aria-live="polite">
@@ -136,7 +155,7 @@ export function WriteSearch({ search, end, chosen, choose, selection, addNames }
             `Found ${rows.length} from ${utc(report.since)} to ${utc(report.until)} UTC${report.recurring ? `, and ${report.recurring} recurring` : ''}.`}
         </span>
       </Group>
-      <Failure error={error} title="The search failed" />
+      <Failure error={begin.error ?? error} title="The search failed" />
       <Table
         rows={rows.toReversed()}
         rowKey={describeWrite}
@@ -153,6 +172,9 @@ export function WriteSearch({ search, end, chosen, choose, selection, addNames }
           Documents: lostCountText,
           Recovery: (row) => (
             <Group gap="xs">
+              {revertObstacle(row, database.spec.type === 'ShardedCluster') === null && (
+                <SmallButton onClick={() => setReverted(row)}>Take this back</SmallButton>
+              )}
               {isRowOf(chosen, row) ? (
                 <Pill tone="info">Selected</Pill>
               ) : row.backup ? (
@@ -168,6 +190,7 @@ export function WriteSearch({ search, end, chosen, choose, selection, addNames }
         }}
       />
       <SearchNotes search={search} />
+      {reverted && <TakeBack database={database} row={reverted} onClose={() => setReverted(undefined)} />}
     </>
   );
 }

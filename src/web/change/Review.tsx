@@ -177,10 +177,12 @@ export function JobDialog({
   database,
   job: { title, kind, spec, losesData, losses },
   onClose,
+  children,
 }: {
   database: MongoDB;
   job: Job;
   onClose: () => void;
+  children?: ReactNode;
 }): ReactNode {
   const { metadata } = database;
   const plural = kind === 'Operation' ? 'operations' : 'restores';
@@ -201,6 +203,7 @@ export function JobDialog({
           The plan includes its remaining steps.
         </Notice>
       )}
+      {children}
       <LossList losses={losses} />
       <Review
         query={query}

@@ -159,7 +159,7 @@ describe('a restore of collections', () => {
       target,
       (_, { source }, __, work) => {
         const client = from === cluster ? replicaSets.get(source.replicaSet)! : from.client;
-        return work({ client, namesIn: (db) => namesIn(client.db(db)) });
+        return work({ client, last: { ts: 0n, term: 0n }, namesIn: (db) => namesIn(client.db(db)) });
       },
     );
     const [original, copy] = await Promise.all([recordData(from.client), recordData(to.client)]);

@@ -128,7 +128,7 @@ test('a restore of collections continues from its journal, without the backup', 
       contextUntil('renaming the copies (2 of 3)'),
       job,
       targetOf(client),
-      (_, __, ___, work) => work({ client, namesIn }),
+      (_, __, ___, work) => work({ client, last: { ts: 0n, term: 0n }, namesIn }),
     ),
   ).rejects.toThrow('aborted');
 

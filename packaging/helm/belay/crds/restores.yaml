@@ -58,6 +58,31 @@ spec:
                   items: {type: string, minLength: 1}
                 restoreAs: {description: 'A new "db.collection" for the one collection in namespaces. For several or a database, * stands for the old name, as in "shop_before.*". The database stays online, and no data is replaced. Snapshots only.', type: string, minLength: 1}
                 replace: {description: "Put the collections in namespaces in the place of the current ones, which are kept for an undo. The database stays online. Snapshots only.", type: boolean}
+                revert:
+                  description: Take back writes to the collections in namespaces, beginning at oplogPosition or pointInTime. The database stays online, and later writes win. Snapshots of replica sets only.
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  properties:
+                    until: {description: "The selected writes precede this oplog position. With dropped, it is optional, and names the last of several drops.", type: string}
+                    dropped: {description: "The collections were dropped at the position, so each of their documents counts as deleted.", type: boolean}
+                    writes:
+                      description: Select only these kinds of writes. Defaults to all.
+                      minItems: 1
+                      type: array
+                      items: {type: string, enum: [insert, update, delete]}
+                    sources:
+                      description: Select only plain writes, such as those of updateMany and deleteMany, retryable writes, or transactions. Defaults to all.
+                      minItems: 1
+                      type: array
+                      items: {type: string, enum: [plain, retryable, transaction]}
+                    fields:
+                      description: Take back only the updates of these fields, such as "price" or "address.city".
+                      minItems: 1
+                      maxItems: 100
+                      type: array
+                      items: {type: string, minLength: 1}
+                    filter: {description: "Select only the documents that match this query before or after the write, as a string of Extended JSON.", type: string}
+                    preview: {description: "Only count the selected writes, and change nothing.", type: boolean}
                 users: {description: 'Without namespaces, Include keeps all users of the backup with their old passwords, also deleted ones and those of another database. With namespaces, it brings back the missing users and roles of each "db.*" from a snapshot, and needs replace or restoreAs. Only does that, and restores no collections.', type: string, enum: [Include, Only]}
             status:
               description: The state that the operator last observed.

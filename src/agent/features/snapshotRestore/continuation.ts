@@ -81,7 +81,7 @@ export async function resolveSource(source: RecoverySource, signal: AbortSignal)
 /** Resolves the sources of the jobs that replay the oplog with `legsOf`. Other jobs find no files under a continuation's id. */
 export async function withResolvedSources(job: RecoveryJob, signal: AbortSignal): Promise<RecoveryJob> {
   const resolve = (source: RecoverySource): Promise<ResolvedSource> => resolveSource(source, signal);
-  if (job.kind === 'directory' || job.kind === 'check' || job.kind === 'proof')
+  if (job.kind === 'directory' || job.kind === 'check' || job.kind === 'proof' || job.kind === 'revert')
     return { ...job, source: await resolve(job.source) };
   if (job.kind !== 'collection' && job.kind !== 'collections') return job;
   const cluster = job.cluster && {

@@ -3,6 +3,7 @@
  * the oplog's file, and then the whole snapshot.
  */
 import type { MongoClient } from 'mongodb';
+import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { WantedNamespaces } from '../../../backup/replay/neededData.ts';
 import { Redactor } from '../../../base/redact.ts';
 import { publicNamespace } from '../../../collections/collectionKind.ts';
@@ -17,6 +18,8 @@ import { type Contents, inspect, NeedsMoreFiles } from './snapshotFiles.ts';
 
 export interface RecoveredNamespaces {
   readonly client: MongoClient;
+  /** The last oplog entry before the target. */
+  readonly last: Cursor;
   /** The collections and views that a database had at the target time, including those that were not recovered. */
   readonly namesIn: (db: string) => Promise<readonly string[]>;
 }
@@ -62,11 +65,11 @@ export async function withNamespaces<T>(
   work: (recovered: RecoveredNamespaces) => Promise<T>,
   check?: (namespaces: readonly string[]) => Promise<void>,
 ): Promise<T> {
-  const run = (client: MongoClient, leftOut?: (db: string) => readonly string[]): Promise<T> => {
+  const run: Work<T> = (client, leftOut, last) => {
     const allNamesIn = async (db: string): Promise<readonly string[]> => [
-      ...new Set([...(await namesIn(client.db(db))), ...(leftOut?.(db) ?? [])]),
+      ...new Set([...(await namesIn(client.db(db))), ...leftOut(db)]),
     ];
-    return work({ client, namesIn: allNamesIn });
+    return work({ client, last, namesIn: allNamesIn });
   };
   const select: Selector = async ({ changes }) => {
     await check?.([...changes.names.values()].map(publicNamespace));
@@ -81,8 +84,8 @@ export async function withNamespaces<T>(
     if (!(error instanceof NeedsMoreFiles)) throw error;
     reportFallback(context, target, 'the whole snapshot', error);
   }
-  return withRecoveredFiles(context, target, contents, null, (client) => {
+  return withRecoveredFiles(context, target, contents, null, (client, { last }) => {
     context.downloaded?.({ bytes: contents.size });
-    return run(client);
+    return run(client, () => [], last);
   });
 }

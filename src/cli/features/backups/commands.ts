@@ -148,12 +148,17 @@ export async function undoRestore(context: Context, options: Options, undo: stri
   }));
 }
 
-async function runRestore(
+export async function runRestore(
   context: Context,
   database: string,
   subject: string,
   options: Options,
-  prepare: () => Promise<{ readonly spec: Loose; readonly losses?: readonly Loss[] | undefined }>,
+  prepare: () => Promise<{
+    readonly spec: Loose;
+    readonly losses?: readonly Loss[] | undefined;
+    /** Further fields of the plan's structured output. */
+    readonly details?: Loose | undefined;
+  }>,
 ): Promise<void> {
   const running = flag(options, 'plan') ? undefined : await restoreOfSameCommand(context, subject, options);
   if (running !== undefined) {
@@ -165,7 +170,7 @@ async function runRestore(
   }
   const { keepFor, startWithin, skipChecks, pauseExpiry } = options;
   const previousData = text(options, 'previousData')?.replace(/^./, (first) => first.toUpperCase());
-  const { spec, losses = [] } = await prepare();
+  const { spec, losses = [], details } = await prepare();
   const job = jobDocument(context, 'Restore', database, options, {
     ...spec,
     previousData,
@@ -182,7 +187,7 @@ async function runRestore(
   if (flag(options, 'plan') || !yes) {
     const plan = await planOf(context, document, acceptLoss);
     if (flag(options, 'plan'))
-      return showPlans(context, [{ ...plan, losses: [...losses, ...(plan.losses ?? [])] }]);
+      return showPlans(context, [{ ...plan, ...details, losses: [...losses, ...(plan.losses ?? [])] }]);
     refuseLosses(plan.losses ?? []);
     await confirmRestore(context, plan);
   }

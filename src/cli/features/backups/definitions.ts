@@ -10,7 +10,7 @@ const bare = (word: string): string =>
   word.replace(/^(mongodb|mdb|backups?|restores?|backupstorages?)\//i, '');
 
 const action =
-  (name: keyof typeof import('./commands.ts')): Action =>
+  (name: Exclude<keyof typeof import('./commands.ts'), 'runRestore'>): Action =>
   async (context, options: Options, ...words) => {
     const run: Action = (await import('./commands.ts'))[name];
     const backup = text(options, 'backup');
@@ -126,16 +126,11 @@ const storage = (): Option =>
 const pauseExpiry = (): Option =>
   new Option('--pause-expiry', 'keep TTL indexes from deleting restored documents until belay resume-expiry');
 
-const position = (): Option =>
-  new Option(
-    '--position <seconds:increment>',
-    'restore the writes before this oplog position; needs a snapshot',
-  )
-    .conflicts('time')
-    .argParser((value) => {
-      if (parsePosition(value) !== undefined) return value;
-      throw new InvalidArgumentError(`Expected an oplog position such as ${POSITION_EXAMPLE}.`);
-    });
+const position = (help = 'restore the writes before this oplog position; needs a snapshot'): Option =>
+  new Option('--position <seconds:increment>', help).conflicts('time').argParser((value) => {
+    if (parsePosition(value) !== undefined) return value;
+    throw new InvalidArgumentError(`Expected an oplog position such as ${POSITION_EXAMPLE}.`);
+  });
 
 const replacing = (command: CliCommand): CliCommand =>
   command
@@ -293,6 +288,48 @@ export function restoreCommands(program: CliCommand): void {
       'belay restore find orders --writes --since 1d',
     )
     .run(async (c, o, name) => (await import('./find.ts')).find(c, o, bare(name)));
+  restore
+    .subcommand(
+      'revert <database>',
+      'take back one mistake while the application runs, and keep later writes',
+    )
+    .waits(FINISH, '24h')
+    .addOption(position('the position of a row of belay restore find, or of the first wrong write'))
+    .option(
+      '--time <time>',
+      'instead, select all writes from this time or age on; needs --until and --collection',
+    )
+    .option(
+      '--until <time>',
+      "last second of the selection, or the position after it (default: the row's end)",
+    )
+    .option(
+      '--collection <db.collection>',
+      "select this collection, or db.* (repeatable; default: the row's)",
+      collect,
+    )
+    .option(
+      '--databases <names>',
+      "comma-separated application databases for which the * in --collection '*.NAME' stands",
+    )
+    .option('--writes <kinds>', 'select each insert, update or delete, however it was sent; comma-separated')
+    .option('--fields <names>', 'take back only the updates of these fields; comma-separated')
+    .option('--filter <json>', 'select only the documents that match this query before or after the write')
+    .option(
+      '--backup <name>',
+      'snapshot to recover the earlier documents from (default: the last one before)',
+    )
+    .option('--keep-for <duration>', 'how long it can be undone (default: 24h)')
+    .option('--start-within <duration>', 'fail if it has not started after this time (default: 30m)')
+    .option('--name <name>', 'name of the Restore (default: generated)')
+    .option('--plan', 'count the selected writes and show examples without changing data')
+    .option('-y, --yes', 'skip the preview and the confirmation prompt')
+    .examples(
+      'belay restore revert orders --position 1795946400:17 --plan',
+      'belay restore revert orders --position 1795946400:17 --fields price',
+      `belay restore revert orders --time 2h --until 1h --collection shop.users --writes delete --filter '{"plan": "pro"}'`,
+    )
+    .run(async (c, o, name) => (await import('./revert.ts')).revert(c, o, bare(name)));
   replacing(restore.subcommand('undo <restore>', 'return to the data that a restore replaced'))
     .examples('belay restore undo orders-20261129-100000-3fa1')
     .run(action('undoRestore'));

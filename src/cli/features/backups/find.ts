@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DestructiveWrites, SwapRow, WriteRow } from '../../../api/oplogSearch.ts';
+import { revertObstacle } from '../../../api/revert.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatList, SECOND } from '../../../base/units.ts';
 import {
@@ -23,16 +24,21 @@ import { periodOf } from './period.ts';
 import { findDatabase } from './restorePoint.ts';
 import { listWrites } from './writes.ts';
 
-type Row = WriteRow & { readonly commands: readonly string[]; readonly replaceCommands: readonly string[] };
+type Row = WriteRow & {
+  readonly commands: readonly string[];
+  readonly replaceCommands: readonly string[];
+  readonly revertCommand: string | undefined;
+};
 
 interface Database {
   readonly namespace: string;
   readonly name: string;
   readonly exists: boolean;
+  readonly isSharded: boolean;
 }
 
 const OWN_NAME_HINT =
-  'MongoDB cannot rename a database. The second command keeps its name, and works unless one of its collections exists again.';
+  'MongoDB cannot rename a database. The second command with --as keeps its name, and works unless one of its collections exists again.';
 const TTL_HINT =
   'If a TTL deleted these documents, add --pause-expiry when you restore them, or the TTL deletes them again.';
 const SEVERAL_RESTORES_HINT = `A restore takes at most ${MAX_NAMESPACES} names, so run each command with --replace.`;
@@ -43,13 +49,17 @@ const HISTORY_NOTES = {
 } as const;
 const INCOMPLETE_RUN = `Collections with fewer than ${MIN_BURST_WRITES} such writes a second may be missing, also before its start; check the others.`;
 
-async function search(context: Context, name: string, options: Options): Promise<DestructiveWrites> {
-  const filter = {
-    collection: text(options, 'collection'),
-    all: flag(options, 'all'),
-    limit: options['limit'] as number | undefined,
-  };
-  let period = periodOf(context, options);
+export async function search(
+  context: Context,
+  name: string,
+  wanted: ReturnType<typeof periodOf>,
+  filter: {
+    readonly collection: string | undefined;
+    readonly all: boolean;
+    readonly limit: number | undefined;
+  },
+): Promise<DestructiveWrites> {
+  let period = wanted;
   const announced = new Set<string>();
   for (let shown = -1; ; await sleep(SECOND)) {
     const report = await context.client.call('GET namespaces/{ns}/mongodb/{name}/destructive-writes', {
@@ -107,6 +117,17 @@ function replaceCommandsFor(row: WriteRow, database: Database, wanted = ''): rea
   );
 }
 
+function revertCommandFor(
+  row: WriteRow,
+  { namespace, name, exists, isSharded }: Database,
+  wanted = '',
+): string | undefined {
+  if (!exists || revertObstacle(row, isSharded) !== null) return undefined;
+  // Without the search's own limit, the row could have further collections.
+  const scope = wanted === '' ? [] : collectionOptions(wanted.includes('.') ? [wanted] : selectorsOf(row));
+  return belay(namespace, 'restore', 'revert', name, '--position', row.position, ...scope);
+}
+
 /** The smallest collections are the ones to check, because the application may have made their writes. */
 function runNotes({ kind, collections, complete }: WriteRow): readonly string[] {
   if (collections === undefined) return [];
@@ -124,6 +145,7 @@ function printCommands({ terminal }: Context, row: Row): void {
   const offersOwnName = row.kind === 'dropDatabase' && commands.length > 2;
   const lines = [
     ...(row.history && row.history !== 'current' ? [HISTORY_NOTES[row.history]] : []),
+    ...(row.revertCommand ? [row.revertCommand] : []),
     ...commands.slice(0, -1),
     ...replaceCommands,
     commands.at(-1) ?? 'no usable snapshot precedes it',
@@ -166,11 +188,19 @@ function cellsOf(row: Row | SwapRow): readonly string[] {
 export async function find(context: Context, options: Options, name: string): Promise<void> {
   if (flag(options, 'writes')) return listWrites(context, options, name);
   const { terminal, namespace } = context;
-  const report = await search(context, name, options);
-  const database = { namespace, name, exists: (await findDatabase(context, name)) !== null };
   const collection = text(options, 'collection');
+  const filter = { collection, all: flag(options, 'all'), limit: options['limit'] as number | undefined };
+  const report = await search(context, name, periodOf(context, options), filter);
+  const object = await findDatabase(context, name);
+  const database = {
+    namespace,
+    name,
+    exists: object !== null,
+    isSharded: object?.spec.type === 'ShardedCluster',
+  };
   const withCommands = (row: WriteRow): Row => ({
     ...row,
+    revertCommand: revertCommandFor(row, database, collection),
     commands: commandsFor(row, database, collection),
     replaceCommands: replaceCommandsFor(row, database, collection),
   });
@@ -197,7 +227,9 @@ export async function find(context: Context, options: Options, name: string): Pr
         ),
   );
   if (newestFirst.length === 0 && database.exists && text(options, 'until') === undefined)
-    terminal.out(`Writes after ${report.until} are not saved yet; if the mistake is newer, search again.`);
+    terminal.out(
+      `The saved oplog ends at ${report.until}. Fewer than ${MIN_BURST_WRITES} writes a second are no burst; --writes counts all writes, and belay restore revert --time takes them back.`,
+    );
   printOmissions(context, report);
   for (const row of newestFirst) printCommands(context, row);
 }

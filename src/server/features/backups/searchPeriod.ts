@@ -19,9 +19,14 @@ import {
   uncertainPeriodWarning,
   uncoveredParts,
 } from '../../../mongodb/plan/protection/backup/catalog/searchRanges.ts';
-import { type Candidate, reachOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import {
+  byReach,
+  type Candidate,
+  reachOf,
+} from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { SearchQuery, SearchResult } from '../../../protocol/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';
+import { awaitUpload } from '../../objects/uploadRequest.ts';
 
 const DEFAULT_PERIOD: Millis = HOUR;
 /** A request begins no further range after this time. */
@@ -154,6 +159,27 @@ interface Searched {
   readonly warnings: readonly string[];
 }
 
+/** Lists the backups. If the period reaches past the saved oplog, the members first upload their newest writes. */
+async function withLatestWrites(
+  deps: ApiDeps,
+  { namespace, name }: ObjectKey<'MongoDB'>,
+  database: StoredObject<'MongoDB'> | null,
+  { until = Number.POSITIVE_INFINITY }: Wanted,
+): Promise<readonly Range['snapshots'][number][]> {
+  const list = async (): ReturnType<typeof withLatestWrites> =>
+    (await listAll(deps.store, 'Backup', { namespace }))
+      .map(deps.archiveEnds.current)
+      .map((object) => ({ name: object.metadata.name, status: object.status ?? {}, object }));
+  const backups = await list();
+  const newest = searchRanges(backups, name, database?.metadata.uid)
+    .flatMap(({ snapshots }) => snapshots)
+    .sort(byReach)
+    .at(-1);
+  if (newest === undefined || until <= reachOf(newest)) return backups;
+  await awaitUpload(deps, newest.object);
+  return list();
+}
+
 export async function searchPeriod(
   deps: ApiDeps,
   key: ObjectKey<'MongoDB'>,
@@ -163,11 +189,7 @@ export async function searchPeriod(
   const { namespace, name } = key;
   const deadline = deps.clock.now() + REQUEST_TIME;
   const database = await deps.store.get(key);
-  const backups = (await listAll(deps.store, 'Backup', { namespace })).map((object) => ({
-    name: object.metadata.name,
-    status: object.status ?? {},
-    object,
-  }));
+  const backups = await withLatestWrites(deps, key, database, wanted);
   const ranges = searchRanges(backups, name, database?.metadata.uid);
   if (ranges.length === 0) {
     const { enabled, recoveryWindow } = database?.spec.backup ?? {};

@@ -41,8 +41,11 @@ function runOf(group: Group): WriteRun {
     time: formatMoment(writes[0]!.at),
   }));
   const hasThreshold = first.kind === 'update' || first.kind === 'delete';
+  const ends = group.flatMap(({ until }) => (until ? { position: until } : [])).sort(byPosition);
+  const sources = [...new Set(group.flatMap((write) => write.sources ?? []))];
   return {
     ...itemOf(first),
+    ...(ends.length > 0 && { until: ends.at(-1)!.position, sources }),
     count: totalOf(group),
     ...(group.some(({ buckets }) => buckets) && { buckets: true }),
     collections,

@@ -4,6 +4,7 @@ import type { Plan, PlannedSteps } from '../../../api/preview.ts';
 import { refused } from '../../../base/error.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
+import { SIMILAR_WRITES } from '../../../model/display/revert.ts';
 import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
 import { succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
@@ -68,6 +69,12 @@ export async function planRestore(
   if (copy !== null) {
     const detail = waitReason(scene, copy);
     const waits = detail === null ? [] : [{ on: 'RestoreQueued', detail }];
+    if (copy.revert) {
+      const isSelection = !copy.replaced && !copy.revert.dropped;
+      const warnings = isSelection ? [{ path: 'spec.revert', message: SIMILAR_WRITES }] : [];
+      const steps = previewCollection(scene, copy, {});
+      return { ...previewLoss(scene, copy), steps, warnings, refusals: [], waits, converges: true };
+    }
     const monitor = new AgentMonitor(deps.agents);
     const { members } = await topologyOf(deps, databaseKeyOf(object));
     const [measured, usedNames, replayBytes, risks] = await Promise.all([

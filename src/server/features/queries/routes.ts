@@ -10,6 +10,7 @@ import { type Call, type CallOf, type Endpoint, implement } from '../../http/rou
 import { memberNamed, refOf } from './members.ts';
 import { listNamespaces } from './namespaces.ts';
 import { QueryReports, type Topology } from './reports.ts';
+import { revertExamples } from './revertExamples.ts';
 import { buildsOf, kill, readSamples, topologyOf } from './service.ts';
 
 export function queryRoutes(deps: ApiDeps): readonly Endpoint[] {
@@ -22,6 +23,7 @@ export function queryRoutes(deps: ApiDeps): readonly Endpoint[] {
     readBuilds: async (call) => ({
       members: (await topology(call)).members.map((one) => buildsOf(deps, one)),
     }),
+    listRevertExamples: async ({ key }) => ({ items: await revertExamples(deps, key('Restore')) }),
     listCollections: async (call) => listNamespaces(monitor, await topology(call), call.query('database')),
     listSlowQueries: async (call) => {
       const [period, limit] = [call.query('hours') * HOUR, call.query('limit')];

@@ -14,7 +14,7 @@ const refusal = (swapped: string, earlier: string): Error =>
   );
 
 export async function refuseMidSwap(
-  { client, namesIn }: RecoveredNamespaces,
+  { client, namesIn }: Omit<RecoveredNamespaces, 'last'>,
   selection: readonly string[],
 ): Promise<void> {
   for (const attempt of await swapAttempts(client, false)) {

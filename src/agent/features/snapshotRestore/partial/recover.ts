@@ -1,6 +1,7 @@
 /** Recovers some namespaces from their own files, and checks the result. Every doubt ends in `NeedsMoreFiles`. */
 
 import type { MongoClient } from 'mongodb';
+import type { Cursor } from '../../../../backup/oplog/cursor.ts';
 import { replaySpace } from '../../../../backup/oplog/space.ts';
 import type { WantedNamespaces } from '../../../../backup/replay/neededData.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
@@ -12,8 +13,12 @@ import { linesOfLog, type RemovedView, removedViewsIn } from './catalog.ts';
 import { entryFilter } from './entryFilter.ts';
 import { baseFiles, keepOnly, type Snapshot, type Survey, survey } from './survey.ts';
 
-/** `leftOut` gives the collections and views that a database had at the target, as far as the client may lack them. */
-export type Work<T> = (client: MongoClient, leftOut: (db: string) => readonly string[]) => Promise<T>;
+/** `leftOut` gives the collections and views that a database had at the target, as far as the client may lack them. `last` is the last entry before the target. */
+export type Work<T> = (
+  client: MongoClient,
+  leftOut: (db: string) => readonly string[],
+  last: Cursor,
+) => Promise<T>;
 
 /** Chooses the namespaces before any collection is downloaded. It can end the restore by throwing. */
 export type Selector = (surveyed: Survey) => WantedNamespaces | Promise<WantedNamespaces>;
@@ -100,11 +105,17 @@ async function recoverSelected<T>(
     opened,
   };
   await keepOnly(context, files);
-  return withRecoveredFiles(context, { ...target, replayBytes }, contents, selection, async (client) => {
-    await checkCollections(client, wanted, expected);
-    context.downloaded?.({ bytes: sizeOf(contents, files) });
-    return work(client, leftOut);
-  });
+  return withRecoveredFiles(
+    context,
+    { ...target, replayBytes },
+    contents,
+    selection,
+    async (client, { last }) => {
+      await checkCollections(client, wanted, expected);
+      context.downloaded?.({ bytes: sizeOf(contents, files) });
+      return work(client, leftOut, last);
+    },
+  );
 }
 
 /** Runs `work` once, on a standalone mongod that has the wanted namespaces at the target. */

@@ -54,12 +54,15 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | Set
     startRecovery(work, member, requestIdOf(request.uid), async () => {
       const names = namesOf(request);
       const router = await routerAccess(work);
+      const checks = request.skipChecks && { skipChecks: true };
       const choices = {
-        ...(request.skipChecks && { skipChecks: true }),
+        ...checks,
         ...(request.previousData === 'Discard' && { discards: true }),
       };
       if (request.replaced !== undefined) {
         const { action, by } = request.replaced;
+        if (request.revert)
+          return { kind: 'reverted', action, by: requestIdOf(by), namespaces: names.from, ...checks };
         return {
           kind: 'replaced',
           action,
@@ -75,6 +78,9 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | Set
       const [own, ...shards] = source.replicaSets.toSorted(
         (a, b) => (a.shardIndex ?? -1) - (b.shardIndex ?? -1),
       );
+      const target = { source: await recoverySource(work, source, own), ...replayTargetOf(request) };
+      if (request.revert)
+        return { kind: 'revert', ...target, ...checks, namespaces: names.from, revert: request.revert };
       const cluster = router && {
         router,
         shards: await Promise.all(shards.map((set) => recoverySource(work, source, set))),
@@ -83,8 +89,7 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | Set
         ...(isOneCollection(names)
           ? { kind: 'collection', from: names.from[0] ?? '' }
           : { kind: 'collections', from: names.from }),
-        source: await recoverySource(work, source, own),
-        ...replayTargetOf(request),
+        ...target,
         to: names.to,
         ...choices,
         restore: request.name,

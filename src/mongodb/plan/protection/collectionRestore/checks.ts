@@ -21,6 +21,7 @@ import {
   memoryShortage,
 } from '../restore/snapshots/jobMemory.ts';
 import type { RestoreProblem, RestoreSource } from '../restore/types.ts';
+import { canRevert, revertProblems } from './revert.ts';
 import { fitsWholeSnapshot, spaceNeeded } from './space.ts';
 import type { CollectionRequest } from './types.ts';
 
@@ -53,6 +54,8 @@ export function collectionProblems(
           },
         ]
       : [];
+  const unrevertible = revertProblems(input, request, source);
+  if (unrevertible.length > 0) return unrevertible;
   if (source !== null && source.snapshot === undefined)
     return refused(
       `backup ${source.name} is not a snapshot, which ${request.replaces ? 'replace' : 'restoring under another name'} needs; choose a snapshot, or clone the backup and copy the collection`,
@@ -124,12 +127,14 @@ export function chooseMember(
     freeSpace(view) >= spaceNeeded(input, source) && hasMemory(input, view, JOB_MEMORY.small);
   // A swap that has begun needs no temporary mongod either.
   const { active } = input.state.collectionRestore ?? {};
-  const needsRoom = request.replaced === undefined && !(active?.uid === request.uid && active.swapping);
+  const needsRoom =
+    request.replaced === undefined && !(active?.uid === request.uid && active.swapping && !request.revert);
   const isCramped = (view: MemberView): number => Number(!fitsWholeSnapshot(source, view));
   return (
     untried.find((view) => reportOf(view, request.uid) !== undefined) ??
     untried
       .filter((view) => !isRouter(view.member) && isHealthy(view, all))
+      .filter((view) => request.revert === undefined || canRevert(view))
       .filter((view) => !needsRoom || hasRoom(view))
       .sort((a, b) => isPrimary(a) - isPrimary(b) || isCramped(a) - isCramped(b))[0]
   );

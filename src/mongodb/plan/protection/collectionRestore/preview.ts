@@ -10,8 +10,9 @@ import { describeUndo } from '../restore/outcome.ts';
 import { describeSource, formatTime } from '../restore/source.ts';
 import { chooseMember, namesOf, sourceOf } from './checks.ts';
 import { replacedBy } from './replaced.ts';
+import { describeSelection } from './revert.ts';
 import { type CollectionSizes, downloadNotes } from './space.ts';
-import { COPYING, PREPARING, SWAPPING } from './status.ts';
+import { COPYING, PREPARING, REVERTING, SWAPPING } from './status.ts';
 import type { CollectionRequest } from './types.ts';
 
 type Step = Omit<PlannedSteps['steps'][number], 'number' | 'reason'>;
@@ -39,7 +40,7 @@ function copySteps(input: PlannerInput, request: CollectionRequest, sizes: Colle
     },
     { verb: COPYING, targets: [input.desired.name], detail: describeCopy(request), ...NO_IMPACT },
   ];
-  return request.users === 'Only' ? steps.slice(0, 1) : steps;
+  return request.users === 'Only' || request.revert ? steps.slice(0, 1) : steps;
 }
 
 function swapStep(input: PlannerInput, { namespaces, replaced, previousData }: CollectionRequest): Step {
@@ -60,6 +61,14 @@ function swapStep(input: PlannerInput, { namespaces, replaced, previousData }: C
     effect: 'Other',
   };
 }
+
+const revertStep = ({ desired }: PlannerInput, request: CollectionRequest): Step => ({
+  verb: REVERTING,
+  targets: [desired.name],
+  detail: `take back ${describeSelection(request)} in short transactions; a field or document that has changed since is kept, and listed as a conflict`,
+  impact: 'change streams get new events, and a write to the same document can wait for some milliseconds',
+  effect: 'Other',
+});
 
 /** The warnings of a swap's plan. The backup is not open yet, so `risks` are those of the current collections. */
 export function swapWarnings(
@@ -94,7 +103,7 @@ export function previewCollection(
 ): PlannedSteps['steps'] {
   const steps = [
     ...(request.replaced ? [] : copySteps(input, request, sizes)),
-    ...(request.replaces ? [swapStep(input, request)] : []),
+    ...(request.replaces ? [(request.revert ? revertStep : swapStep)(input, request)] : []),
     ...(request.users ? [usersStep(input, request)] : []),
   ];
   return steps.map((step, index) => ({ ...step, number: index + 1, reason: 'Restoring' }));
@@ -115,8 +124,11 @@ export function previewLoss(
       : `they are replaced by those of ${source.database}`;
   const undoable = previousData !== 'Discard' && keepForMillis > 0;
   const kept = undoable ? describeUndo({}, `for ${formatDuration(keepForMillis)}`) : 'it cannot be undone';
+  const database = `${desired.namespace}/${desired.name}`;
   return {
-    destroys: `the contents of ${formatList(namespaces)} in ${desired.namespace}/${desired.name}: ${lost}, and other collections keep theirs; ${kept}`,
+    destroys: request.revert
+      ? `${describeSelection(request)} in ${database}, but no later write; ${kept}`
+      : `the contents of ${formatList(namespaces)} in ${database}: ${lost}, and other collections keep theirs; ${kept}`,
     undoable,
   };
 }

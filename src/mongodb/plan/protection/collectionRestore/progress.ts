@@ -83,9 +83,9 @@ function success({ state }: PlannerInput, request: CollectionRequest, report: Re
   const origin = source === null ? before : `, from ${describeSource(source, request)}`;
   return {
     state: 'Succeeded',
+    ...(report.revert && { revert: report.revert }),
     message: [
-      message + origin,
-      ...downloadedNotes(source, report),
+      ...(request.revert ? [message] : [message + origin, ...downloadedNotes(source, report)]),
       ...warnings,
       ...(report.swap ? [ENDED_STREAMS] : []),
     ].join('; '),

@@ -23,9 +23,10 @@ export const replacedBy = (state: State, name: string | undefined): ReplacedColl
 export function collectionRequest(
   state: State,
   request: RestoreRequest,
-  spec: Pick<Restore['spec'], 'restoreAs' | 'replace' | 'users'>,
+  spec: Pick<Restore['spec'], 'restoreAs' | 'replace' | 'revert' | 'users'>,
 ): CollectionRequest | null {
-  const { restoreAs = OLD_NAMES, replace, users } = spec;
+  const { restoreAs = OLD_NAMES, replace, revert, users } = spec;
+  if (revert) return { ...request, restoreAs, revert, ...(!revert.preview && IN_PLACE) };
   if (copiesCollections(spec))
     return { ...request, restoreAs, ...(replace && IN_PLACE), ...(users && { users }) };
   const undone = replacedBy(state, request.undo);
@@ -37,11 +38,18 @@ export function collectionRequest(
     ...IN_PLACE,
     namespaces: undone.namespaces,
     replaced: { action: 'undo', by: undone.uid },
+    ...(undone.isRevert && { revert: {} }),
   };
 }
 
 /** Each retry has a new uid, so that an agent does not report the earlier job again. */
-const dropRequest = ({ uid, name, namespaces, dropAt }: ReplacedCollections): CollectionRequest => ({
+const dropRequest = ({
+  uid,
+  name,
+  namespaces,
+  dropAt,
+  isRevert,
+}: ReplacedCollections): CollectionRequest => ({
   uid: `drop-${uid}-${dropAt}`,
   name: `${name} (dropping its replaced collections)`,
   source: null,
@@ -49,6 +57,7 @@ const dropRequest = ({ uid, name, namespaces, dropAt }: ReplacedCollections): Co
   namespaces,
   restoreAs: OLD_NAMES,
   replaced: { action: 'drop', by: uid },
+  ...(isRevert && { revert: {} }),
 });
 
 /** The users' requests, followed by the drops that are due. */
@@ -62,7 +71,7 @@ export const requestsOf = (input: PlannerInput): readonly CollectionRequest[] =>
 /** Applies the result of a request that has just ended. */
 export function withResult(
   all: readonly ReplacedCollections[],
-  { uid, name, namespaces, replaces, replaced, previousData, keepForMillis = 0 }: CollectionRequest,
+  { uid, name, namespaces, replaces, replaced, revert, previousData, keepForMillis = 0 }: CollectionRequest,
   { state, at, startedAt, swapping }: EndedCollectionRestore,
 ): readonly ReplacedCollections[] {
   const succeeded = state === 'Succeeded';
@@ -76,7 +85,15 @@ export function withResult(
   if (!replaces || startedAt === undefined) return earlier;
   return [
     ...earlier,
-    { uid, name, namespaces, at, until, ...(!succeeded && !swapping && { doubtful: true }) },
+    {
+      uid,
+      name,
+      namespaces,
+      at,
+      until,
+      ...(!succeeded && !swapping && { doubtful: true }),
+      ...(revert && { isRevert: true }),
+    },
   ];
 }
 

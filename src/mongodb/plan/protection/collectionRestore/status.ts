@@ -13,6 +13,7 @@ import { fallbackNotes } from './space.ts';
 import type { CollectionRequest, EndedCollectionRestore } from './types.ts';
 
 export const [PREPARING, COPYING, SWAPPING] = ['prepareCopy', 'copyCollection', 'swapCollections'];
+export const REVERTING = 'revertWrites';
 
 /** Adds how long the replaced collections can be returned. */
 function endedStatus(
@@ -24,7 +25,10 @@ function endedStatus(
     return statusOf(result.state, result.message, result);
   const undoUntil = formatTime(replaced.until);
   const undoNote = describeUndo({}, `until ${undoUntil}`);
-  const begun = result.state === 'Failed' ? ['the swap had begun, and Belay finishes it if it can'] : [];
+  const unfinished = replaced.isRevert
+    ? 'some writes may have been taken back, and the same request takes back the others'
+    : 'the swap had begun, and Belay finishes it if it can';
+  const begun = result.state === 'Failed' ? [unfinished] : [];
   return {
     ...statusOf(result.state, [result.message, ...begun, undoNote].join('; '), result),
     undoUntil,
@@ -51,9 +55,10 @@ export function collectionStatus(
   const job =
     view === undefined ? unassigned : [`${view.member.name}: ${doing}`, ...fallbackNotes(report)].join('; ');
   const text = hasPrimaries(input) ? job : `waiting: ${NO_PRIMARY}`;
+  const changeStage = request.revert ? REVERTING : SWAPPING;
   return {
     ...statusOf('Running', text, { ...active, ...active.source }),
-    stage: active.swapping || request.replaced ? SWAPPING : copyStage,
+    stage: active.swapping || request.replaced ? changeStage : copyStage,
     ...(totalBytes > 0 && { progress: { doneBytes, totalBytes } }),
   };
 }

@@ -1,6 +1,7 @@
 /** A Restore that adds or replaces collections in the running database, or its undo. It stops no member, so it takes no lock. */
 
 import type { Millis } from '../../../../base/units.ts';
+import type { Revert } from '../../../../model/kinds/revert.ts';
 import type { SwapPeriod } from '../../../../protocol/recovery.ts';
 import type { JobQueue, JobRecord } from '../../core/jobRecord.ts';
 import type { EndedRestore, RestoreRequest, SkippedSource, SourceStatus } from '../restore/types.ts';
@@ -8,8 +9,10 @@ import type { EndedRestore, RestoreRequest, SkippedSource, SourceStatus } from '
 export interface CollectionRequest extends RestoreRequest {
   /** The new name, or the pattern of the new names. `namespaces` holds the old ones. */
   readonly restoreAs: string;
-  /** The collections that have the new names are set aside. */
+  /** The collections that have the new names are set aside or, in a revert, their changed values are. */
   readonly replaces?: true;
+  /** Single writes are taken back. Empty if `replaced` names a revert. */
+  readonly revert?: Revert;
   /** The value of `spec.users`. With `Only`, no collection is copied. */
   readonly users?: 'Include' | 'Only';
   /** The request has no backup. It returns or drops the collections that the restore with the uid `by` has replaced. */
@@ -22,6 +25,8 @@ export interface ReplacedCollections extends Pick<RestoreRequest, 'uid' | 'name'
   readonly until: Millis;
   /** The restore failed, and its swap was not seen to begin. */
   readonly doubtful?: true;
+  /** The Restore was a revert or its undo, so only the changed values are kept. */
+  readonly isRevert?: true;
   /** See `KeptData.recovered`: the record of a take-over may lack the Restore, which is then created again. */
   readonly recovered?: 'pending' | 'recreated';
   /** From this time on, the replaced collections can no longer be returned, and are dropped. */

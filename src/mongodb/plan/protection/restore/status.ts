@@ -31,7 +31,7 @@ export function statusOf(
   restore: Partial<EndedRestore>,
 ): Status {
   const { startedAt, at, rolledBack, outageMillis, oplogFile, omissions, cause = UNRELATED } = restore;
-  const { backup, storage, skipped, replay } = restore;
+  const { backup, storage, skipped, replay, revert } = restore;
   const warnings = (skipped ?? []).map(
     (each) => `BackupStorage ${each.storage} was given up: ${each.message}`,
   );
@@ -51,6 +51,7 @@ export function statusOf(
     ...(oplogFile && { oplogFile }),
     ...(replay && { replay }),
     ...(omissions && { omissions }),
+    ...(revert && { revert }),
     ...(at === undefined ? {} : { finishedAt: formatTime(at) }),
   };
 }

@@ -11,6 +11,7 @@ import type { Replay } from '../../../../model/kinds/replay.ts';
 import type { Restore } from '../../../../model/kinds/restore.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { Omissions } from '../../../../model/kinds/restoreOmissions.ts';
+import type { RevertResult } from '../../../../model/kinds/revert.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
@@ -264,6 +265,7 @@ export interface RestoreOutcome extends RestoreFailure {
   readonly rolledBack?: true;
   /** What a restore of collections has left out. */
   readonly omissions?: Omissions;
+  readonly revert?: RevertResult;
 }
 
 /** The request is copied when the restore begins, so deleting an object cannot change it. */

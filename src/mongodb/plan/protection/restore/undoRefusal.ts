@@ -5,7 +5,7 @@ import type { Restore } from '../../../../model/kinds/restore.ts';
 
 export interface KnownRestore {
   readonly name: string;
-  readonly spec: Pick<Restore['spec'], 'undo' | 'restoreAs' | 'users' | 'previousData'>;
+  readonly spec: Pick<Restore['spec'], 'undo' | 'restoreAs' | 'revert' | 'users' | 'previousData'>;
   readonly status?: Pick<NonNullable<Restore['status']>, 'state' | 'startedAt' | 'undoUntil'> | null;
 }
 
@@ -33,6 +33,7 @@ function causeOf(
   { name, spec, status }: KnownRestore,
   restores: readonly KnownRestore[],
 ): string | undefined {
+  if (spec.revert?.preview) return 'it is a preview, which changes nothing';
   if (spec.users === 'Only') return 'it only adds missing users and roles; drop those that you do not want';
   if (spec.restoreAs !== undefined)
     return `it only adds copies as ${spec.restoreAs}; drop those that you do not want`;

@@ -243,6 +243,7 @@ export function selectorFor(restore: {
   namespaces?: unknown;
   restoreAs?: unknown;
   replace?: unknown;
+  revert?: unknown;
   users?: unknown;
   oplogPosition?: unknown;
 }): typeof selectBackup {
