@@ -107,7 +107,7 @@ export const QUERIES = routes('monitoring', {
     responses: {
       200: [
         'Empty once the member has run another preview or its agent has restarted',
-        z.object({ items: z.array(revertExample) }),
+        z.object({ items: z.array(revertExample).readonly() }),
       ],
     },
   },

@@ -74,7 +74,10 @@ const UPDATES: readonly (Document | Document[])[] = [
 ];
 
 function makeStatement(rng: Rng, items: Items, step: number): Promise<unknown> {
-  const [filter, update] = [{ _id: { $mod: [2 + rng.below(2), rng.below(2)] } }, rng.pick(UPDATES)];
+  const [filter, update] = [
+    { _id: { $mod: [2 + rng.below(2), rng.below(2)] as [number, number] } },
+    rng.pick(UPDATES),
+  ];
   const added = range(20).map((n) => drawDocument(rng, 1_000 * (step + 1) + n));
   const kind = rng.pick(['update', 'update', 'update', 'update', 'delete', 'insert']);
   const run = (options: { session?: ClientSession }): Promise<unknown> => {

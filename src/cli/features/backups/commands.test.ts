@@ -413,7 +413,7 @@ test.each([
         String(url).includes('destructive-writes') ? Response.json(report) : fetch(url, init),
     });
     expect(out.match(/(?<=--as ')[^']+/g)).toEqual(names);
-    expect(out).toContain('The second command keeps its name');
+    expect(out).toContain('The second command with --as keeps its name');
   },
 );
 
@@ -463,7 +463,7 @@ test.each([
   ['orders', true],
   ['orders --until 1h', false],
   ['deleted', false],
-])('an empty result of restore find %s advises another search: %s', async (words, advised) => {
+])('an empty result of restore find %s says where the saved oplog ends: %s', async (words, advised) => {
   const [since, until] = ['2026-11-29T09:00:00Z', '2026-11-29T10:00:00Z'];
   const report = { since, until, done: true, percent: 100, items: [], runs: [], omitted: 0, warnings: [] };
   const { out } = await run(`restore find ${words}`, {
@@ -471,5 +471,5 @@ test.each([
       String(url).includes('destructive-writes') ? Response.json(report) : fetch(url, init),
   });
   expect(out).toContain('No drops');
-  expect(out.includes(`Writes after ${until} are not saved yet`)).toBe(advised);
+  expect(out.includes(`The saved oplog ends at ${until}`)).toBe(advised);
 });

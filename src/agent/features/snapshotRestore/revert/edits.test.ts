@@ -15,7 +15,11 @@ const { document } = fc.letrec<{ document: object; value: unknown }>((tie) => ({
     tie('document'),
   ),
 }));
-const history = fc.array(fc.option(document, { nil: undefined }), { minLength: 2, maxLength: 5 });
+/** A revert does not restore the order of top-level fields. */
+const ordered = document.map((fields) =>
+  Object.fromEntries(Object.entries(fields).sort(([a], [b]) => a.localeCompare(b))),
+);
+const history = fc.array(fc.option(ordered, { nil: undefined }), { minLength: 2, maxLength: 5 });
 const sorted = (value: unknown): unknown =>
   value instanceof Map ? [...value].toSorted().map(([key, inner]) => [key, sorted(inner)]) : value;
 const contents = (value: ReturnType<typeof raw>) => value && sorted(new RawDocument(value.value).fields());
@@ -28,18 +32,18 @@ const editsOf = (states: readonly (object | undefined)[]) =>
     .reverse()
     .flat();
 
-test('without a later write, the edits of any history lead back to its first document', () => {
-  fc.assert(
+test('without a later write, the edits of any history lead back to its first document', async () => {
+  await fc.assert(
     fc.property(history, (states) => {
       const { document, conflicts } = decideRevert(raw(states.at(-1)), editsOf(states));
-      expect([contents(document), conflicts]).toEqual([contents(raw(states[0])), []]);
+      expect([document, conflicts]).toEqual([raw(states[0]), []]);
     }),
     { seed: 1, numRuns: 1_000 },
   );
 });
 
-test("a later write's value is kept in any field, and is a conflict if the history has changed that field", () => {
-  fc.assert(
+test("a later write's value is kept in any field, and is a conflict if the history has changed that field", async () => {
+  await fc.assert(
     fc.property(document, document, name, (before, after, field) => {
       const edits = editsOf([before, after]);
       const { document, conflicts } = decideRevert(raw({ ...after, [field]: 'later' }), edits);

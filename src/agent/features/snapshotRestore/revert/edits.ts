@@ -52,14 +52,16 @@ export function editsBetween(
   const [earlierByName, laterByName] = [byName(earlier), byName(later)];
   if (earlierByName.size < earlier.length || laterByName.size < later.length) return whole;
   const added = later.filter(({ name }) => !earlierByName.has(name));
-  const edits = [
+  const orderOf = (fields: readonly RawField[]): string =>
+    fields.flatMap(({ name }) => (earlierByName.has(name) && laterByName.has(name) ? name : [])).join('\0');
+  // Queries compare embedded documents with the order of their fields.
+  if (path.length > 0 && orderOf(earlier) !== orderOf(later)) return whole;
+  return [
     ...added.flatMap((field) => editsBetween(undefined, field, [...path, field.name])),
     ...earlier.flatMap((field, at) =>
       editsBetween(field, laterByName.get(field.name), [...path, field.name], at),
     ),
   ];
-  // Queries compare embedded documents with the order of their fields.
-  return edits.length === 0 && path.length > 0 ? whole : edits;
 }
 
 /** Whether one path is inside the other. */
