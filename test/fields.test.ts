@@ -373,6 +373,14 @@ const SUBJECTS: readonly Subject[] = [
         members: 3,
         adoption: { seeds: ['db1:27017'], keyFileSecretRef: { name: 'key' } },
       },
+      {
+        type: 'ReplicaSet',
+        members: 1,
+        adoption: {
+          seeds: ['db1:27017'],
+          standalone: { host: 'db1', username: 'root', passwordSecretKeyRef: { name: 'root' } },
+        },
+      },
       { type: 'ReplicaSet', members: 3, watch: { secretRef: { name: 'uri' }, hosts: {} } },
     ],
   },

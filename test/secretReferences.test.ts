@@ -122,6 +122,9 @@ const REASONS: Record<string, string> = {
   'MongoDB.migration.secretRef': OWN_ADDRESS,
   'MongoDB.adoption.keyFileSecretRef':
     'the seeds get only a SCRAM proof, and need a role for the whole installation',
+  'MongoDB.adoption.standalone.passwordSecretKeyRef':
+    'the server gets only a SCRAM proof, and needs a role for the whole installation',
+  'discoverReplicaSet.backup.storage': 'it only becomes MongoDB.backup.storage',
   'MongoDB.security.tls.ca': 'only the certificates in it are read, which are public',
   'MongoDB.security.tls.certsSecretPrefix': 'the keys go only to members, and into the record like passwords',
   'MongoDB.dataSource.storage':

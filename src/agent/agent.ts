@@ -303,7 +303,10 @@ class Agent implements LocalAgent {
       scratch: this.#layout.trash,
       clock: this.#clock,
     });
-    const external = new ExternalSets(this.#clock);
+    const external = new ExternalSets(this.#clock, () => [
+      this.#layout.volumes,
+      ...this.#inventory.volumeIds().map((id) => this.#inventory.dataPath(id)),
+    ]);
     this.#link.onDisconnect(() => external.close());
     return {
       storage: (command, timeoutMillis, signal) => this.#storage.run(command, timeoutMillis, signal),

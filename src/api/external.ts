@@ -27,7 +27,18 @@ export const discoveryRequest = z.strictObject({
     })
     .optional()
     .describe('Only back the replica set up, from one hidden member without a vote.'),
-  connectionString: z.string().min(1).max(16_384).describe('Lists one or more members.'),
+  backup: z
+    .strictObject({
+      storage: nameText('s3').describe('Name of the BackupStorage.'),
+      isNew: z.boolean().default(false).describe('The storage will be applied with the document.'),
+    })
+    .optional()
+    .describe('Give the adopted database backups.'),
+  connectionString: z
+    .string()
+    .min(1)
+    .max(16_384)
+    .describe('Lists one or more members, or a standalone server and a user with the role root.'),
   keyfile: file('Content of the keyfile. Needed to take the set over, unless its members use X.509.'),
   caPem: file("The CA of the members' certificates."),
   clientPem: file('A client key and certificate, if the members require one.'),
@@ -55,8 +66,18 @@ const replicaSet = object({
   members: list(object({ host: text, state: text, votes: integer, version: text.exactOptional() })),
 });
 
+const standalone = object({
+  address: text,
+  version: text,
+  featureCompatibilityVersion: text,
+  dataBytes: number,
+  host: text.describe('The Host on its machine.'),
+  takeover: text.describe('What happens to its process.'),
+});
+
 export const discoveryReport = named('DiscoveryReport', {
   replicaSet: replicaSet.nullable().describe('Null if no member could be read.'),
+  standalone: standalone.exactOptional().describe('Replaces replicaSet for a standalone server.'),
   document: json.nullable(),
   findings: list(finding).describe('Blockers come first.'),
   secrets: list(text).describe('The names of the Secrets that were stored.'),

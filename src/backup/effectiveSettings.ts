@@ -21,7 +21,8 @@ import { ask, type OptionsInEffect, readOptions, recordedValue } from './setting
 /** Bounds the time of a reading. */
 const PROFILED_DATABASES = 100;
 const PROFILER_MODES = ['off', 'slowOp', 'all'];
-const SERVER_COLLECTIONS = /^(oplog\.|replset\.|system\.|startup_log$|temp_oplog_buffer$|me$)/;
+/** The collections that mongod itself keeps in the database `local`. */
+export const SERVER_COLLECTIONS = /^(oplog\.|replset\.|system\.|startup_log$|temp_oplog_buffer$|me$)/;
 const ENGINE_RUNTIME_CONFIG = 'wiredTigerEngineRuntimeConfig';
 
 /** Configuration files often spell out these defaults. */

@@ -11,6 +11,7 @@ import { databaseFacts } from './facts.ts';
 import { type DatabaseCommand, memberCommand } from './goalConfig.ts';
 import { login } from './login.ts';
 import { flag, list, type ObjectOf, object, opaque, secretText, text } from './schema.ts';
+import type { StandaloneFacts } from './standalone.ts';
 
 const accessFields = {
   /** `__system`, with the key of the keyfile or, in `$external`, with a member's key and certificate. */
@@ -32,6 +33,8 @@ export const inspectRequest = object({
   directClients: flag.exactOptional(),
   /** With `connection`: reports every host, with its settings in effect. */
   settings: flag.exactOptional(),
+  /** With `details`: expects a standalone server, and a login with the role root. */
+  standalone: flag.exactOptional(),
 });
 export type InspectRequest = z.output<typeof inspectRequest>;
 
@@ -49,6 +52,7 @@ export const externalMemberFacts = object({
   /** `details` follows once the primary has added up the size of its data. */
   measuring: flag.exactOptional(),
   settings: opaque<EffectiveSettings>().exactOptional(),
+  standalone: opaque<StandaloneFacts>().exactOptional(),
 });
 export type ExternalMemberFacts = z.output<typeof externalMemberFacts>;
 

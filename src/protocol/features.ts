@@ -12,6 +12,7 @@ const LIMITATIONS = {
   /** Includes counting the archived writes. */
   replayProofs: 'prove all oplog since a snapshot',
   revert: 'take back single writes',
+  standalones: 'take over a standalone server',
   lockOut: 'list users or end their connections',
   newAddress: 'move a member from localhost to another address',
 } as const;

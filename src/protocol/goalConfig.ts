@@ -37,6 +37,7 @@ import {
 import { servingCommands } from './serving.ts';
 import { settingsCommands } from './settings.ts';
 import { shardRemovalCommands } from './shardRemoval.ts';
+import { standaloneCommands, standaloneGoal } from './standalone.ts';
 
 export type { Login };
 
@@ -86,6 +87,7 @@ const inputFields = {
   diskTimeoutMillis: number.exactOptional(),
   data: dataGoal.exactOptional(),
   expiry: expiryGoal.exactOptional(),
+  standalone: standaloneGoal.exactOptional(),
 };
 
 const certificateFields = {
@@ -263,6 +265,7 @@ export const memberCommand = union('kind', {
   ...comparisonCommands,
   ...forkCommands,
   ...servingCommands,
+  ...standaloneCommands,
   ...recoveryCommands,
   setTtls: setTtlsFields,
   ...migrationCommands,
@@ -307,6 +310,8 @@ export const serviceSpec = object({
   version: text,
   /** The ICU of the database's data, or 0 if unknown. It orders the installation sources. Absent without data. */
   icu: number.exactOptional(),
+  /** A standalone server listens on the port until the member takes its place. */
+  replacesServer: flag.exactOptional(),
 });
 export type ServiceSpec = z.output<typeof serviceSpec>;
 

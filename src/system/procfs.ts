@@ -32,7 +32,7 @@ export function identify(pid: number): ProcessIdentity | null {
   return { pid, startTicks: fields[19] ?? '', bootId: bootId() };
 }
 
-function parentOf(pid: number): number {
+export function parentOf(pid: number): number {
   const stat = readKernelFile(`/proc/${pid}/stat`) ?? '';
   return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1] ?? 0);
 }

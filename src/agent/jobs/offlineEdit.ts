@@ -22,6 +22,8 @@ interface OfflineEdit {
   /** No member runs on these files again, so another member may be using the targets of their links. */
   readonly isPreserved?: boolean;
   readonly altersTables?: boolean;
+  /** Starts as a member of this replica set, which applies the oplog. */
+  readonly replicaSet?: string;
   readonly parameters?: Mode['parameters'];
   readonly signal: AbortSignal;
 }
@@ -34,8 +36,14 @@ export async function editOffline(
   if (!existsSync(join(dataPath, 'WiredTiger.turtle'))) return;
   killOrphans([directory]);
   makeFolder(directory);
-  const { altersTables = false, parameters = {}, isPreserved = false } = options;
-  const mode = { altersTables, parameters, dataPath, isMemberData: !isPreserved };
+  const { altersTables = false, parameters = {}, isPreserved = false, replicaSet } = options;
+  const mode = {
+    altersTables,
+    parameters,
+    dataPath,
+    isMemberData: !isPreserved,
+    ...(replicaSet && { replicaSet }),
+  };
   const measures = new Set<() => number>();
   const measure = (): string => [...measures].map((read) => read()).join();
   const context = {

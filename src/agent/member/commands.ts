@@ -56,6 +56,7 @@ export class MemberCommands {
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);
     if (command.kind === 'withholdData' || command.kind === 'serveData')
       return this.#parts.withheld.run(command);
+    if (command.kind === 'returnFiles') return data.standalone.giveBack(command);
     if (command.kind === 'compareVolume') return data.compare(command);
     if (command.kind === 'saveAbandoned') return this.#parts.archivedWrites.poll(command);
     if (command.kind === 'setExpiry') return this.#setExpiry(command);

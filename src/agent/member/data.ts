@@ -30,15 +30,18 @@ import { signal } from '../core/process/launch.ts';
 import { VolumeComparison } from '../features/backup/comparison/volumeComparison.ts';
 import { editOffline } from '../jobs/offlineEdit.ts';
 import type { MemberContext } from './context.ts';
+import { StandaloneFiles } from './standalone.ts';
 import type { MarkFile } from './withheldData.ts';
 
 export class MemberData {
   facts: DataFacts = { epoch: 0, directory: 0, generation: 0, setAside: [] };
+  readonly standalone: StandaloneFiles;
   readonly #context: MemberContext;
   readonly #comparison: VolumeComparison;
 
   constructor(context: MemberContext) {
     this.#context = context;
+    this.standalone = new StandaloneFiles(context);
     this.#comparison = new VolumeComparison(context.jobs);
   }
 
@@ -69,6 +72,7 @@ export class MemberData {
   /** Call before every start, with mongod stopped, and before a switch also the backup methods. */
   async prepare(config: MemberGoalConfig, mongod: string): Promise<void> {
     await this.#comparison.stop();
+    await this.standalone.take(config, mongod);
     const { inventory, clock } = this.#context;
     const [service, goal] = [this.#context.service(), config.data];
     if (service === null || goal === undefined) return;

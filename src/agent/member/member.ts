@@ -336,6 +336,8 @@ export class Member {
     const isConnected = this.process.observer.client !== null;
     if (isConnected) await this.monitoring.diagnostics.beforeShutdown();
     const config = this.process.running;
+    // Routers that stop with their shards need them during their own quiesce period.
+    if (config?.role === 'replicaSet' || !this.#stopsUncoordinated) await this.process.skipQuiesceIfAlone();
     // Data that must not be served does not continue the archive either.
     if (config === null || (this.#identity.refusal ?? this.#withholding ?? this.#withheld.mark) !== null)
       return;

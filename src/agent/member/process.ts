@@ -1,13 +1,19 @@
 /** A member's mongod or mongos: supervises the process, and observes its database while it runs. */
+
 import { hostPort } from '../../base/address.ts';
+import { succeeds } from '../../base/attempt.ts';
 import type { Millis } from '../../base/units.ts';
 import { DEFAULT_TIMING } from '../../model/kinds/timing.ts';
+import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { bounded } from '../../system/clock.ts';
 import { isSuspended, listenerFor, portHolder } from '../../system/procfs.ts';
 import { noteExemption } from '../core/database/exemption.ts';
+import { endpointOf, internalLogin } from '../core/database/mongo.ts';
 import { Observer } from '../core/database/observer.ts';
 import { redirectSecondaries } from '../core/database/syncSources.ts';
 import { localProcess } from '../core/process/localProcess.ts';
+import { isLoneMember, QUIESCE_PARAMETER } from '../core/process/quiesce.ts';
 import { Supervisor } from '../core/process/supervisor.ts';
 import { WorkWatch } from '../core/process/workWatch.ts';
 import type { MemberContext } from './context.ts';
@@ -114,6 +120,15 @@ export class MemberProcess {
     if (!config || !service) return;
     const self = hostPort(service.address, service.port);
     await redirectSecondaries(config, self, this.observer.facts, this.#context.clock);
+  }
+
+  /** Call before a stop. A period that the user has set stays. */
+  async skipQuiesceIfAlone(): Promise<void> {
+    const [config, { clients, clock }] = [this.running, this.#context];
+    if (config === null || !isLoneMember(this.observer.facts)) return;
+    if (new Map(flattenConfig(config.userConfig)).has(`setParameter.${QUIESCE_PARAMETER}`)) return;
+    const admin = clients.get(endpointOf(config), internalLogin(config)).db('admin');
+    await succeeds(bounded(clock, admin.command({ setParameter: 1, [QUIESCE_PARAMETER]: 0 })));
   }
 
   #portHolder(): string | null {

@@ -1,11 +1,17 @@
 /** The takeover of a replica set that Belay did not create. */
 import { z } from 'zod';
-import { LAST_PORT } from '../../base/address.ts';
+import { LAST_PORT, splitHostPort } from '../../base/address.ts';
 import type { Problem } from '../../base/error.ts';
 import { seriesOf } from '../mongodb/series.ts';
-import { checkedText, type DeepReadonly, durationWithin, secretKeyReference } from '../schema/fields.ts';
+import {
+  checkedText,
+  type DeepReadonly,
+  durationWithin,
+  secretKeyReference,
+  someText,
+} from '../schema/fields.ts';
 import { isIpv6 } from '../schema/network.ts';
-import { booleanAt, isMap, type Loose, mapAt, textAt, valueAt } from '../schema/paths.ts';
+import { booleanAt, isMap, type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../schema/paths.ts';
 import { backupsOnlyProblems, isBackupsOnlySpec, mayReturnToBackupsOnly } from './backupsOnly.ts';
 
 export const replicaSetNameSchema = checkedText('rs0', (text) =>
@@ -31,6 +37,17 @@ export const adoptionSchema = z.strictObject({
     .optional()
     .describe(
       'Secret with the content of the existing keyfile. Omit it if the members authenticate with X.509.',
+    ),
+  standalone: z
+    .strictObject({
+      host: someText().describe("The Host on the server's machine."),
+      username: someText().describe('A user with the role root, with which the agent inspects the server.'),
+      db: someText().default('admin').describe('Authentication database of that user.'),
+      passwordSecretKeyRef: secretKeyReference('password').describe("Secret with that user's password."),
+    })
+    .optional()
+    .describe(
+      "The only seed is a standalone server. One member takes its place, on the server's files and its port. Needs members: 1 until the adoption is finished.",
     ),
   backupsOnly: z
     .boolean()
@@ -80,6 +97,10 @@ export const adoptionStatusSchema = z.strictObject({
   externalMembers: z
     .array(z.string())
     .describe('Members of the replica set that Belay does not run, as host:port.'),
+  dataPath: z
+    .string()
+    .optional()
+    .describe('The data directory of a standalone server, on which the first member runs.'),
   clients: z
     .array(
       z.strictObject({
@@ -105,6 +126,49 @@ export const adoptionStatusSchema = z.strictObject({
 
 const hasKey = (spec: Loose): boolean => valueAt(spec, ['adoption', 'keyFileSecretRef']) !== undefined;
 
+const STANDALONE = 'spec.adoption.standalone';
+
+export const isStandaloneSpec = (spec: unknown): boolean =>
+  valueAt(spec, ['adoption', 'standalone']) !== undefined;
+
+function standaloneProblems(spec: Loose): readonly Problem[] {
+  const { seeds: _, standalone: __, ...others } = mapAt(spec, 'adoption');
+  const problems = Object.keys(others).map((field) => ({
+    path: `spec.adoption.${field}`,
+    message: `cannot be combined with ${STANDALONE}`,
+  }));
+  if (listAt(spec, 'adoption', 'seeds').length > 1)
+    problems.push({ path: 'spec.adoption.seeds', message: `must list only the server of ${STANDALONE}` });
+  if (textAt(spec, 'platform') === 'kubernetes')
+    problems.push({ path: STANDALONE, message: 'is not supported on Kubernetes; use spec.migration' });
+  return problems;
+}
+
+/** Until the finish, the files of a standalone server are the only data, so that the server can return to them. `before` is null for a new database. */
+export function standaloneChangeProblems(before: unknown, next: Loose): readonly Problem[] {
+  const stage = textAt(before, 'status', 'adoption', 'stage') ?? 'Checking';
+  if (stage === 'Finished') return [];
+  const problems: Problem[] = [];
+  const refuse = (path: string, message: string): void => void problems.push({ path, message });
+  const old = before === null ? next : mapAt(before, 'spec');
+  const place = (spec: Loose): string =>
+    `${textAt(spec, 'adoption', 'standalone', 'host')} ${listAt(spec, 'adoption', 'seeds')}`;
+  if (
+    isStandaloneSpec(old) !== isStandaloneSpec(next) ||
+    (isStandaloneSpec(old) && place(old) !== place(next))
+  )
+    refuse(STANDALONE, 'cannot name another server; run belay adopt abort, and adopt that one');
+  if (!isStandaloneSpec(next)) return problems;
+  if (numberAt(next, 'members') !== 1) refuse('spec.members', 'must be 1 until belay adopt finish');
+  const { port } = splitHostPort(String(listAt(next, 'adoption', 'seeds')[0]));
+  if ((numberAt(next, 'port') ?? port) !== port)
+    refuse(
+      'spec.port',
+      `must be ${port} or omitted, because the member keeps the port of the standalone server`,
+    );
+  return problems;
+}
+
 export function adoptionProblems(spec: Loose): readonly Problem[] {
   const platform = textAt(spec, 'platform') ?? 'hosts';
   // In pods, the automation config names the replica set.
@@ -112,7 +176,8 @@ export function adoptionProblems(spec: Loose): readonly Problem[] {
     .filter((field) => platform !== 'hosts' && spec[field] !== undefined)
     .map((field) => ({ path: `spec.${field}`, message: `is not supported on platform ${platform}` }));
   const usesX509 = textAt(spec, 'security', 'authentication', 'internalCluster') === 'X509';
-  if (isMap(spec['adoption']) && !hasKey(spec) && !usesX509)
+  if (isStandaloneSpec(spec)) problems.push(...standaloneProblems(spec));
+  else if (isMap(spec['adoption']) && !hasKey(spec) && !usesX509)
     problems.push({
       path: 'spec.adoption.keyFileSecretRef',
       message:

@@ -24,6 +24,7 @@ import { asMaintenance } from './core/maintenanceLocks.ts';
 import { blocked, type Planner, type PlannerInput } from './core/planner.ts';
 import type { Desired, Observed, State } from './core/types.ts';
 import { planAdoptionChecks, planTakeover, unlessBackupsOnly } from './external/adoption/planner.ts';
+import { planReplaceServer } from './external/adoption/standalone.ts';
 import { planMigration } from './external/migration/status.ts';
 import { planMigrationJob } from './external/migration/steps.ts';
 import {
@@ -132,6 +133,7 @@ const START_MEMBERS: readonly Planner[] = [
   planDeploy,
   planSuppliedCertificates,
   planServing,
+  planReplaceServer,
   planFirstPublish,
   planSeeding,
   planRepairsDuringBootstrap,

@@ -13,6 +13,7 @@ import {
   validate,
   type Warning,
 } from '../../model/index.ts';
+import { standaloneChangeProblems } from '../../model/kinds/adoption.ts';
 import { unsupportedFeatures } from '../../model/kinds/platforms.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { isMap, type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
@@ -104,6 +105,7 @@ function warningsFor(spec: MongoDBSpec, current: StoredObject<'MongoDB'> | null)
 function furtherProblems(read: Loose, current: StoredObject | null, now: Millis): readonly Problem[] {
   return [
     ...(read['kind'] === 'MongoDB' ? unsupportedFeatures(mapAt(read, 'spec')) : []),
+    ...(read['kind'] === 'MongoDB' ? standaloneChangeProblems(current, mapAt(read, 'spec')) : []),
     ...memoryProblems(read, current),
     ...volumeProblems(read, current),
     ...(read['kind'] === 'Topology' ? lateStarts(read, current, now) : []),

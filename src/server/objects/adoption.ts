@@ -27,6 +27,7 @@ export function oplogWindowWarnings(
   const starts =
     adoption !== undefined &&
     !adoption.backupsOnly &&
+    !adoption.standalone &&
     (current === null || isWatched(current) || isBackupsOnlySpec(current.spec));
   return starts && adoption.minOplogWindow === undefined ? [asAdoptionWarning(OPLOG_HISTORY)] : [];
 }

@@ -44,7 +44,7 @@ export function authorizeDocument(
     if (path[1] === 'dataSource' && unchanged(['spec', 'dataSource'])) continue;
     const field = formatPath(path);
     if (NAMESPACE_FIELD.test(String(path.at(-1)))) requireRole(by, role, value, `${field} refers to it`);
-    if (/^spec\.(watch\.|adoption\.seeds)/.test(field) && !unchanged(path))
+    if (/^spec\.(watch\.|adoption\.(seeds|standalone))/.test(field) && !unchanged(path))
       requireRole(by, role, null, `${field} makes Belay connect to other servers`);
     if (field === 'spec.kubernetes.project' && !unchanged(path))
       requireRole(by, role, null, `${field} can name the pods of another namespace`);

@@ -18,7 +18,8 @@ let home: string;
 
 /** Runs the page's commands that start with these words, with the page's variable and the set's ports. */
 async function follow(page: string, ...starts: readonly string[]): Promise<void> {
-  const [variable, ...commands] = commandsOf(read(page));
+  // adopt-standalone.test.ts runs the commands for a standalone server.
+  const [variable, ...commands] = commandsOf(read(page)).filter(({ text }) => !/shop|root:/.test(text));
   const exported = String(variable?.text)
     .replace(/db(\d):27017/g, (_, number) => set.member(number - 1).host)
     .replace('PASSWORD', MONITOR.pwd);

@@ -1,5 +1,6 @@
 import { permanent } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
+import type { DatabaseFacts } from '../../../protocol/facts.ts';
 
 /** The server's own default. The agent's stop timeout is sized for it, so it is also the maximum. */
 export const DEFAULT_QUIESCE: Millis = 15_000;
@@ -14,4 +15,14 @@ export function quiesceMillis(env: NodeJS.ProcessEnv = process.env): Millis | nu
     `BELAY_QUIESCE_MILLIS must be a whole number from 0 to ${DEFAULT_QUIESCE}`,
     'Correct or unset the variable, and start the agent again.',
   );
+}
+
+export const QUIESCE_PARAMETER = 'shutdownTimeoutMillisForSignaledShutdown';
+
+/** No other member can become primary. Quiesce mode lets clients move to such a member, so it would only prolong the outage. */
+export function isLoneMember(database: DatabaseFacts | null): boolean {
+  if (database?.kind !== 'reachable' || database.config === null) return false;
+  const { members } = database.config;
+  const electable = members.filter(({ priority }) => priority > 0);
+  return members.length === 1 || (database.writablePrimary && electable.length === 1);
 }

@@ -5,6 +5,7 @@ import { codeOf } from '../../../driver/command.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import type { CommandOutcome } from '../../../protocol/goalConfig.ts';
 import { admin, type CommandContext, done, hello } from '../../core/database/commandContext.ts';
+import { internalLogin } from '../../core/database/mongo.ts';
 import { probe } from '../../core/database/peers.ts';
 import { refused } from '../../core/database/refusals.ts';
 import { afterFailure } from './members.ts';
@@ -24,7 +25,9 @@ export async function initiate(context: CommandContext, config: ReplSetConfig): 
   if (unreachable !== undefined) return refused(74, 'NodeNotFound', unreachable);
   try {
     const wanted = BSON.EJSON.deserialize(config as Document) as Document;
-    await admin(context, null).command({ replSetInitiate: wanted });
+    // The users of a standalone server have closed the localhost exception.
+    const login = context.config.standalone ? internalLogin(context.config) : null;
+    await admin(context, login).command({ replSetInitiate: wanted });
     return done({ initiated: true });
   } catch (failure) {
     const observe = async (): Promise<CommandOutcome | null> => judge(await hello(context), config);

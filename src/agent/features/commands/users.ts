@@ -38,6 +38,11 @@ function manage(context: Connection, db: Db, command: Document): Promise<Documen
  * works after a lost answer, and if it does not, somebody else made the users.
  */
 export async function createFirstUser(context: Connection, user: ManagedUser): Promise<CommandOutcome> {
+  // The users of a standalone server have closed the exception.
+  if ('config' in context && context.config.standalone) {
+    const as = internalLogin(context.config);
+    return reconcileUsers(context, { kind: 'reconcileUsers', as, roles: [], users: [user], drop: [] });
+  }
   const elsewhere = await notPrimary(context);
   if (elsewhere) return elsewhere;
   const login = loginOf(user);

@@ -29,6 +29,7 @@ import { runExternalBackupCommand } from '../backup/methods.ts';
 import { reconfig, stepDown } from '../commands/members.ts';
 import { setDefaultConcerns } from '../commands/restore.ts';
 import { reconcileUsers } from '../commands/users.ts';
+import { readStandalone } from './standalone.ts';
 
 const MEMBER_TIMEOUT: Millis = 6 * SECOND;
 /** Listing the connections of a busy member is expensive. */
@@ -55,7 +56,11 @@ export class ExternalSets {
   /** By member. */
   readonly #seen = new Map<string, SeenClients>();
 
-  constructor(clock: Clock) {
+  /** The directories that belong to the agent and its members. */
+  readonly #ownPaths: () => readonly string[];
+
+  constructor(clock: Clock, ownPaths: () => readonly string[] = () => []) {
+    this.#ownPaths = ownPaths;
     this.#clock = clock;
     this.#clients = new ClientPool(clock);
   }
@@ -168,11 +173,18 @@ export class ExternalSets {
     const endpoint = endpointOf(host, tls);
     const seen: SeenClients = this.#seen.get(host) ?? new Map();
     if (request.depth === 'clients') this.#seen.set(host, seen);
-    const attempt = (): Promise<Report> =>
-      readMember(this.#clients.get(endpoint, login).db('admin'), request, this.#clock, seen);
+    const attempt = (): Promise<Report> => {
+      const admin = this.#clients.get(endpoint, login).db('admin');
+      return request.standalone
+        ? readServer(admin, host, this.#ownPaths(), this.#clock)
+        : readMember(admin, request, this.#clock, seen);
+    };
     const read = attempt().catch((failure: unknown) => {
-      if (codeOf(failure) === AUTHENTICATION_FAILED || codeOf(failure) === USER_NOT_FOUND)
-        return explainRejection(this.#clients.get(endpoint, null).db('admin'));
+      if (codeOf(failure) === AUTHENTICATION_FAILED || codeOf(failure) === USER_NOT_FOUND) {
+        if (!request.standalone) return explainRejection(this.#clients.get(endpoint, null).db('admin'));
+        this.#clients.discard(endpoint, login);
+        return unreachable('it rejects the login', 'keyRejected');
+      }
       // The connection may be from before a restart, or from when the member was an arbiter.
       if (codeOf(failure) !== UNAUTHORIZED && !mayHaveHappened(failure)) throw failure;
       this.#clients.discard(endpoint, login);
@@ -246,6 +258,20 @@ async function readMember(
   const data = await measureData(admin.client, clock);
   if (data === null) return { ...report, measuring: true };
   return { ...report, details: { ...(await readDetails(admin)), ...data } };
+}
+
+async function readServer(
+  admin: Db,
+  host: string,
+  ownPaths: readonly string[],
+  clock: Clock,
+): Promise<Report> {
+  const report = wrongTopology(await admin.command({ hello: 1 }));
+  if (report?.problem !== 'standalone') return unreachable('it is not a standalone server');
+  const standalone = await readStandalone(admin, host, ownPaths);
+  if (standalone === null) return unreachable('the user lacks the role root', 'keyRejected');
+  const data = await measureData(admin.client, clock);
+  return { ...report, standalone, ...(data && { details: { ...(await readDetails(admin)), ...data } }) };
 }
 
 async function oplogOf(admin: Db, hello: Document): Promise<Pick<Report, 'oplog'>> {

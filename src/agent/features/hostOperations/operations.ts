@@ -209,7 +209,7 @@ export class Operations {
     const { serviceId, volumeId, port } = place;
     this.#checkVolume(volumeId, spec);
     this.#checkClaims(spec.owner);
-    this.#checkPort(serviceId, port);
+    this.#checkPort(serviceId, port, spec);
     inventory.createVolume(volumeId, spec.owner, clock.now(), spec.volume.sizeBytes);
     inventory.putService({
       id: serviceId,
@@ -282,7 +282,7 @@ export class Operations {
       throw conflict(`service ${serviceId} belongs to another member`);
     await executables.find(spec.product, spec.version);
     this.#checkAge(record.volumeId, spec);
-    this.#checkPort(serviceId, spec.port);
+    this.#checkPort(serviceId, spec.port, spec);
     // An operation that is resumed may itself have replaced the process.
     const comparesProcess = serving !== undefined && record.version !== spec.version;
     await this.#options.check(serviceId, { unlessPrimary, ...(comparesProcess && { serving }) });
@@ -313,7 +313,8 @@ export class Operations {
     );
   }
 
-  #checkPort(serviceId: string, port: number): void {
+  #checkPort(serviceId: string, port: number, { replacesServer }: ServiceSpec): void {
+    if (replacesServer && this.#sibling(serviceId, port) === null) return;
     const by = this.#portUser(serviceId, port);
     if (by === null) return;
     throw new BelayError('PortTaken', `port ${port} is in use by ${by}`, {

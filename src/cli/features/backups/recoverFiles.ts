@@ -16,6 +16,7 @@ const SECRET_FIELDS = [
   ['scramSecretKeyRef', 'name'],
   ['security', 'tls', 'ca'],
   ['adoption', 'keyFileSecretRef', 'name'],
+  ['adoption', 'standalone', 'passwordSecretKeyRef', 'name'],
   ['migration', 'secretRef', 'name'],
   ['watch', 'secretRef', 'name'],
 ];

@@ -56,7 +56,8 @@ test.each([
   ['--backups-only --storage locked', 4, /StoragePasswordMissing.*\n.*apply the Secret gone/],
   ['--backups-only --storage /srv/backups', 2, /pass --backup-dir/],
   ['--backups-only --watch', 2, /cannot be used with/],
-  ['--storage plain', 2, /add --backups-only/],
+  ['--storage plain', 4, /StoragePasswordMissing/],
+  ['--watch --storage plain', 2, /use --backups-only/],
 ])('adopt %s prints the fix, and no document', async (words, code, fix) => {
   expect(await adopt(words)).toEqual({ code, out: '', err: expect.stringMatching(fix) });
 });

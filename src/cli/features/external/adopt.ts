@@ -29,13 +29,14 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   const certificatePem = readFile('--certificate', options.certificate);
   const storage = await newStorageFor(context, name, options);
   const connectionString = await readUri(context, 'BELAY_ADOPT_URI');
+  const backup = { storage: storage?.name ?? options.storage, isNew: storage !== null };
   const body = {
     name,
     watch: options.watch === true,
     ...(options.kubernetes && { kubernetes: true }),
-    ...(options.backupsOnly && {
-      backupsOnly: { storage: storage?.name ?? options.storage, isNew: storage !== null },
-    }),
+    ...(options.backupsOnly
+      ? { backupsOnly: backup }
+      : backup.storage && { backup: { ...backup, storage: backup.storage } }),
     connectionString,
     keyfile,
     certificatePem,
@@ -61,7 +62,12 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   );
 }
 
-function summaryLines({ replicaSet: set }: DiscoveryReport): readonly string[] {
+function summaryLines({ replicaSet: set, standalone }: DiscoveryReport): readonly string[] {
+  if (standalone !== undefined) {
+    const { address, host, version, dataBytes, takeover } = standalone;
+    const summary = `Standalone server ${address} on host ${host}: MongoDB ${version}, ${formatBytes(dataBytes)} of data`;
+    return [summary, `When you apply the document, ${takeover}.`, ''].map(inLine);
+  }
   if (set === null) return [];
   return [
     inLine(
@@ -76,7 +82,7 @@ function summaryLines({ replicaSet: set }: DiscoveryReport): readonly string[] {
 }
 
 function nextSteps(
-  { document, secrets }: DiscoveryReport,
+  { document, secrets, standalone }: DiscoveryReport,
   namespace: string,
   { watch, kubernetes, dryRun, backupsOnly, storage: storageName }: AdoptOptions,
   storage: NewStorage | null,
@@ -86,7 +92,7 @@ function nextSteps(
     return 'No blockers. Run this command without --dry-run to store the Secrets that the document needs.';
   const files = [...(storage ? ['-f', storage.secretsFile] : []), '-f', 'FILE'];
   const [plan, apply] = ['plan', 'apply'].map((command) => belay(namespace, command, ...files));
-  const stored = `The replica set is unchanged. Stored in Belay: Secret ${secrets.join(', ')}.`;
+  const stored = `The ${standalone ? 'server' : 'replica set'} is unchanged. Stored in Belay: Secret ${secrets.join(', ')}.`;
   // Only a database that already backs the replica set up needs no storage.
   if (backupsOnly && storage === null && storageName === undefined)
     return `${stored}\nThe database already exists. Apply the document only if you want its changes.`;

@@ -1,4 +1,4 @@
-/** The storage of `belay adopt --backups-only`: an existing one, or a new one as `belay init` writes it. */
+/** The storage of `belay adopt`: an existing one, or a new one as `belay init` writes it. */
 import { existsSync } from 'node:fs';
 import { usage } from '../../../base/error.ts';
 import { isDnsLabel } from '../../../model/index.ts';
@@ -28,11 +28,14 @@ const describesNewStorage = ({
 export async function newStorageFor(
   context: Context,
   database: string,
-  options: StorageOptions,
+  options: StorageOptions & { readonly watch?: boolean; readonly kubernetes?: boolean },
 ): Promise<NewStorage | null> {
-  const { backupsOnly, storage } = options;
-  if (!backupsOnly && (storage !== undefined || describesNewStorage(options)))
-    throw usage('a storage is needed only with --backups-only', 'add --backups-only, or omit the storage');
+  const { storage, watch, kubernetes } = options;
+  if ((watch || kubernetes) && (storage !== undefined || describesNewStorage(options)))
+    throw usage(
+      `a storage cannot be combined with ${watch ? '--watch' : '--kubernetes'}`,
+      watch ? 'to back the replica set up, use --backups-only' : 'add spec.backup to the resource',
+    );
   if (storage !== undefined && !isDnsLabel(storage))
     throw usage(
       `--storage ${storage} is not the name of a BackupStorage`,

@@ -19,7 +19,8 @@ export async function finish(context: Context, name: string, options: Options): 
     // A refusal comes before the question.
     const plan = options.plan ? null : await planOperation(context, name, { type: 'FinishAdoption' });
     const warnings = plan?.warnings.map(({ message }) => inLine(`warning: ${message}`)) ?? [];
-    inform(context, [clientsText(adoption), ...warnings].join('\n'));
+    const lines = [...(adoption.dataPath === undefined ? [clientsText(adoption)] : []), ...warnings];
+    if (lines.length > 0) inform(context, lines.join('\n'));
     await confirmPurpose(context, plan?.losses, options);
   }
   await requestOperation(context, name, { type: 'FinishAdoption' }, options);

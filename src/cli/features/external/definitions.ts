@@ -7,9 +7,12 @@ import { withStorageOptions } from '../init/definitions.ts';
 
 export function adoptCommands(program: CliCommand): void {
   const discovery = program
-    .subcommand('adopt <name>', 'print the document that adopts, backs up or watches a running replica set')
+    .subcommand(
+      'adopt <name>',
+      'print the document that adopts a standalone server or replica set, or backs up or watches a set',
+    )
     .option('--keyfile <file>', "a copy of the members' keyfile, unless they use X.509")
-    .option('--certificate <file>', 'key and certificate for the new members, if the set uses TLS')
+    .option('--certificate <file>', 'key and certificate for the new members, if the old ones use TLS')
     .option('--kubernetes', 'print a custom resource, which adopts the set into pods')
     .option('--watch', 'only watch the set, with a clusterMonitor login')
     .addOption(
@@ -22,6 +25,7 @@ export function adoptCommands(program: CliCommand): void {
     .option('--dry-run', 'do not store the Secrets that the document refers to')
     .examples(
       'export BELAY_ADOPT_URI=mongodb://db1:27017,db2:27017/   # or enter it at the prompt',
+      'belay adopt shop --storage s3 > shop.yaml   # a standalone server, with a root user in the connection string',
       'belay adopt orders --keyfile mongodb.key > orders.yaml',
       'belay adopt orders --backups-only --storage s3 --keyfile mongodb.key > orders.yaml',
       'belay adopt orders --watch | belay apply -f -',
@@ -33,10 +37,10 @@ export function adoptCommands(program: CliCommand): void {
       .waits('the operation to finish', '6h')
       .option('--plan', 'show the steps without running them')
       .run(async (c, o, database) => (await import('./adoption.ts'))[name](c, database, o));
-  add('finish', 'remove the last old member and replace the old key')
+  add('finish', 'give up the way back; for a replica set, remove its last old member and its key')
     .option('-y, --yes', 'do not ask')
     .examples('belay adopt finish orders');
-  add('abort', "give the replica set back to its old members, and delete Belay's").examples(
+  add('abort', "give the data back to the old members or server, and delete Belay's members").examples(
     'belay adopt abort orders',
   );
   add(

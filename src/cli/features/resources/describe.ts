@@ -201,7 +201,9 @@ function phaseFields(
   ];
 }
 
-function adoptionText({ stage, externalMembers }: NonNullable<AnyStatus['adoption']>): string {
+function adoptionText({ stage, externalMembers, dataPath }: NonNullable<AnyStatus['adoption']>): string {
+  if (dataPath !== undefined && stage !== 'Finished')
+    return `${stage}; files of the standalone server: ${dataPath}`;
   const label = stage === 'BackupsOnly' ? "the owner's members" : 'old members';
   return externalMembers.length === 0 ? stage : `${stage}; ${label}: ${externalMembers.join(', ')}`;
 }

@@ -4,6 +4,7 @@ import { TELEMETRY_ENV } from '../../../model/index.ts';
 import { UNKNOWN_ICU } from '../../../model/mongodb/collation.ts';
 import { type Platform, platformOf, type ResourceRef } from '../../../platforms/platform.ts';
 import type { MemberSpec } from '../../../protocol/goalConfig.ts';
+import { isAdoptionAt, replacesStandalone } from '../../plan/core/activity/adoption.ts';
 import { icuOf } from '../../plan/core/collation.ts';
 import { componentOf, isRouter, serviceHostname } from '../../plan/core/topology.ts';
 import { backupIcu, hasData, sourceBackupKey } from './collation.ts';
@@ -39,6 +40,7 @@ export async function memberSpec(work: Work, name: string, version: string): Pro
     product: isRouter(target) ? 'mongos' : 'mongod',
     version,
     ...(icu !== undefined && { icu }),
+    ...(replacesStandalone(state) && isAdoptionAt(state, 'Checking', 'Moving') && { replacesServer: true }),
     environment: { ...TELEMETRY_ENV },
     volume: {
       sizeBytes: volumeBytes,

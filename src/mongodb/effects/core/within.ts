@@ -13,6 +13,8 @@ const ROUTER_WAIT: Millis = 20 * SECOND;
 const SERVER_WAITS: Readonly<Record<string, Millis>> = {
   // A member keeps looking for itself among the names of the configuration.
   initiate: 30 * SECOND,
+  // mongod starts twice.
+  returnFiles: 60 * SECOND,
   addShard: ROUTER_WAIT,
   changeShard: ROUTER_WAIT,
   setFcv: ROUTER_WAIT,

@@ -9,6 +9,7 @@ import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
 import { isSeeding } from './activity/filling.ts';
 import { agentCredentialPhase } from './activity/passwordRotation.ts';
 import { expiryGoal } from './activity/restore.ts';
+import { standaloneGoalOf } from './activity/standalone.ts';
 import { authModeField, clusterAuthModeOf } from './clusterAuth.ts';
 import { formatConfigHash, stable } from './configHash.ts';
 import { fingerprintKeys, keysOf } from './keyIds.ts';
@@ -268,5 +269,6 @@ export function configInputs(
     ...(diskTimeout !== DEFAULT_TIMING.diskTimeout && { diskTimeoutMillis: diskTimeout }),
     ...(member.data === undefined ? {} : { data: member.data }),
     ...(expiry && { expiry }),
+    ...standaloneGoalOf(state),
   };
 }

@@ -249,6 +249,8 @@ export interface StepResult {
   readonly usersHash?: string;
   /** ensureCredentials: see `State.prefixesUsers`. */
   readonly prefixesUsers?: true;
+  /** returnFiles: see `StandaloneState.returned`. */
+  readonly leftovers?: string;
   /** applyUser: the user did not exist. */
   readonly userCreated?: boolean;
   /** rotateUsers: the members and routers that have not confirmed the end of the connections. */

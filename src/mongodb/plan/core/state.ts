@@ -46,7 +46,9 @@ export function initialState(desired: Desired): State {
     ...((desired.kubernetes || desired.findsEarlierData || desired.ownData) &&
       !desired.adoption && { earlierData: {} }),
     ...(desired.ownData && { searchesOwnData: true }),
-    ...(desired.adoption && { adoption: NEW_ADOPTION }),
+    ...(desired.adoption && {
+      adoption: { ...NEW_ADOPTION, ...(desired.adoption.standalone && { standalone: {} }) },
+    }),
     ...(desired.adoption?.keyFileSecretRef && { keyfile: ADOPTION_KEYFILE }),
     ...(desired.migration && { migration: {}, restore: { expiry: MIGRATION_EXPIRY } }),
   };

@@ -23,7 +23,9 @@ function fcvLosses(
   if (from === (version ?? seriesOf(spec.version))) return {};
   const savesOplog = windowOf(spec) !== undefined || (spec.backup?.enabled && spec.backup.pitr.enabled);
   return {
-    'way-back': `the way back to ${from ? `MongoDB ${from}` : 'the earlier release series'}`,
+    'way-back': status?.adoption?.dataPath
+      ? `the way back to the standalone server on ${status.adoption.dataPath}`
+      : `the way back to ${from ? `MongoDB ${from}` : 'the earlier release series'}`,
     'restorable-times':
       savesOplog && 'the restorable times from the change until the next base backup has finished',
   };

@@ -5,7 +5,7 @@ import { definedFields } from '../../../base/records.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { type HealthProblem, isWritable, type MemberCause } from '../../../model/kinds/health.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
-import { isAdoptionAt } from '../core/activity/adoption.ts';
+import { isAdoptionAt, replacesStandalone } from '../core/activity/adoption.ts';
 import { snapshotMembers } from '../core/activity/backup.ts';
 import { awaitsCutover } from '../core/activity/migration.ts';
 import { awaitsClone, inPhysicalRestore } from '../core/activity/restore.ts';
@@ -130,6 +130,7 @@ function interruptingRestore({ restore }: State): string | undefined {
 }
 
 const isShared = (state: State): boolean =>
+  !replacesStandalone(state) &&
   isAdoptionAt(state, 'BackupsOnly', 'Moving', 'AwaitingFinish', 'Finishing', 'Aborting');
 
 /** Config servers and shards serve once a shard is registered. A restore initiates the sets that have served again. */

@@ -2,7 +2,12 @@ import { hostPort, LAST_PORT, type ReservedPort } from '../../../base/address.ts
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
-import { adoptionObstacle, isAdopting } from '../../../mongodb/plan/core/activity/adoption.ts';
+import {
+  adoptionObstacle,
+  isAdopting,
+  isAdoptionAt,
+  replacesStandalone,
+} from '../../../mongodb/plan/core/activity/adoption.ts';
 import { isTooShortForTls, SHORT_NAME } from '../../../mongodb/plan/core/certificates/missing.ts';
 import type { PlacementError } from '../../../mongodb/plan/core/decisions.ts';
 import {
@@ -61,10 +66,11 @@ export function placeAll(
       continue;
     }
     const own = used.filter((u) => u.group === member.replicaSet && !u.retired);
-    const before = member.host ?? volumeHost(input, member);
+    const replaced = replacesStandalone(input.state) ? input.state.adoption?.standalone?.place : undefined;
+    const before = replaced?.host ?? member.host ?? volumeHost(input, member);
     const host = before === null ? chooseHost(input, used, own, member) : connectedHost(input, before);
     if (!host.ok) return host;
-    const port = choosePort(input, host.value, used, member);
+    const port = replaced ? ok(replaced.port) : choosePort(input, host.value, used, member);
     if (!port.ok) return port;
     const { name, replicaSet: group } = member;
     used.push({ name, host: host.value.name, port: port.value, group, retired: false });
@@ -72,7 +78,7 @@ export function placeAll(
       host: host.value.name,
       address: host.value.name === localHostOf(input.state) ? LOCALHOST : host.value.address,
       port: port.value,
-      portFixed: input.desired.port !== null,
+      portFixed: input.desired.port !== null || replaced !== undefined,
     });
   }
   return ok(placed);
@@ -350,6 +356,14 @@ const earlierPorts = ({ state }: PlacementInput, { address }: Machine): readonly
     return hostPort(address, port) === earlier ? port : [];
   });
 
+/** The ports of the members that this database adopts. A host lists them only once the database is stored. */
+const adoptedPorts = ({ state, desired }: PlacementInput, { address }: Machine): readonly ReservedPort[] =>
+  (isAdoptionAt(state, 'Checking') ? (state.adoption?.original ?? []) : []).flatMap(({ host }) => {
+    const port = portOf(host);
+    const by = `${desired.namespace}/${desired.name}`;
+    return hostPort(address, port) === host ? { port, by, external: true } : [];
+  });
+
 const servesClients = (member: MemberState): boolean => isRouter(member) || member.role === 'replicaSet';
 
 function choosePort(
@@ -362,6 +376,7 @@ function choosePort(
   const lost = member.lostPorts ?? [];
   const own = [...lost, ...routes, ...used.filter((u) => u.host === host.name).map((u) => u.port)];
   const taken = new Map(host.portsTaken.map((p) => [p.port, p]));
+  for (const external of adoptedPorts(input, host)) taken.set(external.port, external);
   if (input.desired.port === null) {
     const from = host.firstPort ?? FIRST_PORT;
     for (const avoided of avoidedPorts(input)) taken.set(avoided.port, avoided);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed } from '../../../../test/support/plan/fixtures.ts';
+import { NEW_ADOPTION } from '../../../mongodb/plan/core/activity/adoption.ts';
 import { initialState } from '../../../mongodb/plan/core/state.ts';
 import { placeAll } from './place.ts';
 
@@ -49,4 +50,13 @@ test.each([
   const hosts = ['a', 'b', 'c'].map((name) => host(name));
   const placed = placeAll({ observed: observed({ hosts }), desired: want, state, now: 0 }, state.members);
   expect(placed.ok || placed.error.detail).toBe(expected);
+});
+
+test('a plan does not give a new member the address of one that it adopts', () => {
+  const want = desired({ port: null, adoption: { seeds: ['db1:27017'] } }, 1);
+  const original = [{ _id: 0, host: 'db1:27017', votes: 1, priority: 1 } as const];
+  const state = { ...initialState(want), adoption: { ...NEW_ADOPTION, original } };
+  const seen = observed({ hosts: [host('db1')] });
+  const placed = placeAll({ observed: seen, desired: want, state, now: 0 }, state.members);
+  expect(placed.ok && [...placed.value.values()]).toMatchObject([{ port: 27018 }]);
 });

@@ -1,4 +1,5 @@
 /** Discovers an external replica set, and stores the Secrets that its document refers to. The set is not changed. */
+
 import { X509Certificate } from 'node:crypto';
 import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../../api/external.ts';
 import { hostPort } from '../../../base/address.ts';
@@ -24,6 +25,7 @@ import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { applySecret } from '../../objects/secretDocuments.ts';
 import { reachFindings } from './reach.ts';
+import { discoverStandalone } from './standalone.ts';
 import { storageBlockers } from './storageBlockers.ts';
 import { type MemberLogins, surveyServers } from './survey.ts';
 
@@ -40,7 +42,9 @@ export async function discover(
   namespace: string,
   request: DiscoveryRequest,
 ): Promise<DiscoveryReport> {
-  const { name, watch, kubernetes, backupsOnly } = request;
+  const { name, watch, kubernetes, backupsOnly, backup } = request;
+  if (backup && (watch || kubernetes || backupsOnly))
+    throw invalidField('backup', 'cannot be combined with watch, kubernetes or backupsOnly');
   if (backupsOnly && (watch || kubernetes))
     throw invalidField('backupsOnly', 'cannot be combined with watch or kubernetes');
   if (watch && kubernetes) throw invalidField('kubernetes', 'cannot be combined with watch');
@@ -59,25 +63,34 @@ export async function discover(
   const database = await deps.store.get({ kind: 'MongoDB', namespace, name });
   const existing = database && isContinued(database, request) ? existingOf(database) : undefined;
   const servers = await surveyServers(deps.work, access.value, memberLogins(key, certificate), watch);
-  const report = discoveryReport({
-    name,
-    namespace,
-    watch,
-    backupsOnly,
-    existing,
-    servers,
-    expectedSet: access.value.replicaSet,
-    srvHost: access.value.srvHost,
-    hasKey: key !== null,
-    hasCertificate: certificate !== null || (stored !== null && !kubernetes),
-    uncertified: uncertified(certificate?.['tls.crt'] ?? stored, hosts),
-    hosts,
-    ownerOf: ownersOf(deps, database && (existing || isWatched(database)) ? database.metadata.uid : null),
-  });
+  const [server] = servers;
+  const isStandalone =
+    servers.length === 1 && server?.kind === 'standalone' && hosts !== null && !watch && !backupsOnly;
+  const report = isStandalone
+    ? await discoverStandalone(deps, { namespace, request, access: access.value, server, hosts, certificate })
+    : discoveryReport({
+        name,
+        namespace,
+        watch,
+        backupsOnly,
+        backup,
+        existing,
+        servers,
+        expectedSet: access.value.replicaSet,
+        srvHost: access.value.srvHost,
+        hasKey: key !== null,
+        hasCertificate: certificate !== null || (stored !== null && !kubernetes),
+        uncertified: uncertified(certificate?.['tls.crt'] ?? stored, hosts),
+        hosts,
+        ownerOf: ownersOf(deps, database && (existing || isWatched(database)) ? database.metadata.uid : null),
+      });
+  const storage = backupsOnly ?? backup;
   const findings = [
     ...(database === null ? [] : nameBlockers(database, request, report)),
-    ...(backupsOnly ? await storageBlockers(deps, namespace, backupsOnly, existing) : []),
-    ...(watch || hasBlocker(report.findings) ? [] : await hostFindings(deps, hosts, servers, backupsOnly)),
+    ...(storage ? await storageBlockers(deps, namespace, storage, existing) : []),
+    ...(watch || isStandalone || hasBlocker(report.findings)
+      ? []
+      : await hostFindings(deps, hosts, servers, backupsOnly)),
     ...report.findings,
   ];
   if (kubernetes) return forKubernetes({ ...report, findings, secrets: [] });
@@ -92,6 +105,9 @@ export async function discover(
       },
     }),
     ...(key && refersToKey && { [names.keyfile]: { keyfile: key } }),
+    ...(isStandalone && {
+      [names.login]: { password: new Secret(access.value.credentials?.auth?.password ?? '') },
+    }),
     ...(certificate && { [names.certificate]: certificate }),
   };
   for (const [secret, values] of Object.entries(secrets))

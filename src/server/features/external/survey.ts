@@ -73,6 +73,8 @@ async function surveyServer(
     const hello = await using(null, (client) => adminCommand(client, { hello: 1 }));
     const { setName, writablePrimary: primary } = readHello(hello);
     server = { ...server, kind: kindOf(hello), setName, primary, me: hello['me'] ?? null };
+    if (server.kind === 'standalone')
+      return { ...server, processId: String(hello['topologyVersion']?.processId) };
     if (server.kind !== 'member') return server;
     // Each login is tried in turn, so that a wrong key does not hide the other findings.
     const logins = [internal.key, internal.certificate, access.credentials].filter((login) => login !== null);

@@ -43,6 +43,18 @@ export async function externalAccess(
   if (found?.ok === false) return found;
   const clientPem = found && (found.value.cluster ?? found.value).pem;
   const tls = found && clientPem && { tls: { caPem: found.value.trusted.join(''), clientPem } };
+  const standalone = subject.desired.adoption?.standalone;
+  if (standalone !== undefined) {
+    const {
+      username: user,
+      db,
+      passwordSecretKeyRef: { name, key },
+    } = standalone;
+    const password = await read(namedSecret(subject.desired.namespace, name, key));
+    return password === null
+      ? err({ cause: 'secret', message: `Secret ${name} does not exist or has no key ${key}` })
+      : ok({ login: { user, db, password }, ...tls });
+  }
   if (subject.desired.adoption?.keyFileSecretRef === undefined) {
     const message =
       'X.509 needs certificates from the CA of the members: set spec.security.tls.certsSecretPrefix';

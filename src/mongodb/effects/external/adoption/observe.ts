@@ -12,6 +12,7 @@ import type { TaskView } from '../../../../maintenance/service/ports.ts';
 import { isWatched } from '../../../../model/kinds/watch.ts';
 import type { ExternalAccess, ExternalMemberFacts, InspectRequest } from '../../../../protocol/external.ts';
 import type { DatabaseFacts } from '../../../../protocol/facts.ts';
+import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
 import {
   isAdoptionAt,
   isBackupsOnly,
@@ -58,9 +59,12 @@ export async function observeAdoption(
 ): Promise<Pick<Observed, 'adoption'>> {
   const { state, desired } = cluster;
   if (state.adoption === undefined || isAdoptionAt(state, 'Finished', 'Aborted')) return {};
+  const host = desired.adoption?.standalone?.host;
+  if (host !== undefined && !isAdoptionAt(state, 'Checking')) return {};
   const { agents, credentials, clock } = deps;
   const access = await externalAccess({ ...cluster, agents, credentials }, read, clock.now());
   if (!access.ok) return { adoption: { via: null, members: [], failure: access.error } };
+  if (host !== undefined) return { adoption: await inspectStandalone(deps, cluster, host, access.value) };
   const { adoption } = state;
   const compared = async (others: Promise<ObservedAdoption>): Promise<ObservedAdoption> => {
     const [found, settings] = await Promise.all([others, readSettings(deps, cluster, access.value)]);
@@ -78,6 +82,18 @@ export async function observeAdoption(
     };
   const kept = awaitsInitialSync(cluster, observations.get(adoption)?.found) ? INSPECTION_KEPT : 0;
   return { adoption: await recent(deps, adoption, kept, () => inspect(deps, cluster, access.value)) };
+}
+
+async function inspectStandalone(
+  deps: Deps,
+  { desired }: Cluster,
+  via: string,
+  access: ExternalAccess,
+): Promise<ObservedAdoption> {
+  if (lacks(deps.agents.host(via)?.facts, 'standalones'))
+    return { via, members: [], failure: { cause: 'agent', message: upgradeAdvice(via, 'standalones') } };
+  const hosts = desired.adoption?.seeds ?? [];
+  return inspectFrom(deps, via, { ...access, hosts, depth: 'details', standalone: true });
 }
 
 /** A new key, and the checks before a takeover, need an inspection of their own. */

@@ -3,7 +3,7 @@
 import { BelayError } from '../../../../base/error.ts';
 import { SECOND } from '../../../../base/units.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
-import { mapAt } from '../../../../model/schema/paths.ts';
+import { mapAt, textAt } from '../../../../model/schema/paths.ts';
 import type { ExternalCommand } from '../../../../protocol/external.ts';
 import type { CommandOf } from '../../../../protocol/goalConfig.ts';
 import { reconfigLimit } from '../../../../protocol/reconfigLimit.ts';
@@ -13,7 +13,7 @@ import { sharedSetOf } from '../../../plan/external/adoption/sharedSet.ts';
 import { STEP_DOWN_PERIOD } from '../../../plan/external/adoption/takeover.ts';
 import type { AdoptionStep, PrimaryCommand } from '../../../plan/external/adoption/types.ts';
 import { systemUsers } from '../../changes/users/systemUsers.ts';
-import { outcomeOf, type WithoutLogin } from '../../core/commands.ts';
+import { outcomeOf, run, type WithoutLogin } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { publish } from '../../core/memberConfigs.ts';
 import { BACKUPS_ONLY_ROLES, managedRoles } from '../../core/systemUsers.ts';
@@ -49,6 +49,19 @@ export const ADOPTION_EFFECTS: EffectTable<AdoptionStep> = {
   },
   stopBackupMember: (work, { member, configVersion }) =>
     publish(work, member, configVersion, { run: 'stopped' }),
+  replaceServer: (work, { member, configVersion }) => publish(work, member, configVersion),
+  stopReplacement: (work, { member, configVersion }) =>
+    publish(work, member, configVersion, { run: 'stopped' }),
+  returnFiles: async (work, { member }) => {
+    const users = [
+      ...SYSTEM_USERS,
+      ...work.state.users.filter(isDataAccessUser).map(({ username }) => username),
+    ];
+    const roles = SYSTEM_ROLES.map(({ role }) => role);
+    const answer = await run(work, member, { kind: 'returnFiles', users, roles });
+    const leftovers = answer.kind === 'done' && textAt(answer.result, 'failure');
+    return { outcome: outcomeOf(answer, leftovers ? { leftovers } : {}) };
+  },
   returnPbm: (work, step) => send(work, step, { kind: 'returnPbm', owner: work.state.uid }),
   setWriteConcern: (work, step) => {
     const { replication } = sharedSetOf({ ...work, observed: work.reading })?.database ?? {};

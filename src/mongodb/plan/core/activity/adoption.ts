@@ -46,6 +46,10 @@ export const ownerManages = (name: string): string =>
 export const isAdopting = (state: Pick<State, 'adoption'>): boolean =>
   state.adoption !== undefined && !isAdoptionAt(state, 'Finished');
 
+/** The only member takes the place of a standalone server, which can still return to its files. */
+export const replacesStandalone = (state: Pick<State, 'adoption'>): boolean =>
+  isAdopting(state) && state.adoption?.standalone !== undefined;
+
 /** The external members have a keyfile. Otherwise they authenticate with X.509. */
 export const sharesKey = (state: Pick<State, 'keyfile'>): boolean => state.keyfile?.hold === true;
 

@@ -3,7 +3,7 @@
 import { definedFields } from '../../../../base/records.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { OperationType } from '../../../../model/index.ts';
-import { adoptionObstacle, staysWithOwner } from '../activity/adoption.ts';
+import { adoptionObstacle, replacesStandalone, staysWithOwner } from '../activity/adoption.ts';
 import { exclusiveRestore } from '../activity/restore.ts';
 import { endWaitText } from '../obstacle.ts';
 import { type PlannerInput, withState } from '../planner.ts';
@@ -35,6 +35,9 @@ const BACKUP_MEMBER_OPERATIONS: readonly string[] = [
   'ResumeExpiry',
 ] satisfies OperationType[];
 
+/** They would take the data away from the files to which a standalone server can return. */
+const LEAVING_FILES: readonly string[] = ['Move', 'Replace', 'Resync'] satisfies OperationType[];
+
 /** Why the operation is impossible as requested, or null. */
 export function refusalOf(
   rules: OperationRules,
@@ -48,7 +51,9 @@ export function refusalOf(
   if (rule === undefined) return 'is not supported in this version of Belay';
   if (rule.reached?.(input, request)) return null;
   const needsOwnSet = staysWithOwner(input) && !BACKUP_MEMBER_OPERATIONS.includes(spec.type);
-  const shared = rule.afterAdoption || needsOwnSet ? adoptionObstacle(input.state, input.desired) : null;
+  const leavesFiles = replacesStandalone(input.state) && LEAVING_FILES.includes(spec.type);
+  const shared =
+    rule.afterAdoption || needsOwnSet || leavesFiles ? adoptionObstacle(input.state, input.desired) : null;
   return shared ?? rule.refuse?.(input, request) ?? null;
 }
 

@@ -1,10 +1,14 @@
 /** What an abort puts back beside the members, and what it leaves. */
+
 import { formatList } from '../../../../base/units.ts';
 import { isDataAccessUser } from '../../changes/users/dataAccess.ts';
 import { ownsPbm } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
+import { replicaSetName } from '../../core/topology.ts';
+import { wayBack } from '../discovery/standaloneProcess.ts';
 import { leftoversText } from './backupsOnly.ts';
 import type { SharedSet } from './sharedSet.ts';
+import type { StandaloneState } from './types.ts';
 
 /** The `w` to set again; null unless the default is still one that Belay has changed. */
 export function formerWriteConcern({ state, database }: SharedSet): string | number | null {
@@ -17,10 +21,33 @@ export function formerWriteConcern({ state, database }: SharedSet): string | num
     : null;
 }
 
+function standaloneNotes(
+  { server, returned }: StandaloneState,
+  name: string,
+  isLost: boolean,
+): readonly string[] {
+  if (server === undefined) return [];
+  const start = `if the standalone server does not run, ${wayBack(server)}`;
+  const leftovers = isLost ? 'its host is lost' : returned?.leftovers;
+  return leftovers === undefined
+    ? [`${server.dataPath} keeps all writes`, start]
+    : [
+        `${server.dataPath} still has the member's oplog, and its last writes may be only there (${leftovers})`,
+        `first run mongod on it once with --replSet ${name} --setParameter takeUnstableCheckpointOnShutdown=true; later, drop the database local and the users belay-*`,
+        start,
+      ];
+}
+
 /** How the replica set differs from before the adoption once it has been given back. */
 export function abortNotes({ state, desired }: Cluster): readonly string[] {
   if (state.adoption === undefined) return [];
-  const { writeConcern, pbm, record, original } = state.adoption;
+  const { writeConcern, pbm, record, original, standalone } = state.adoption;
+  if (standalone !== undefined)
+    return standaloneNotes(
+      standalone,
+      replicaSetName(desired),
+      state.members.some(({ lost }) => lost),
+    );
   if (state.adoption.backupsOnly !== undefined)
     return state.adoption.backupsOnly.noPrimarySince === undefined
       ? []

@@ -6,7 +6,7 @@ import { formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { seriesOf } from '../../../../model/index.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { isLoopback } from '../../../../model/schema/network.ts';
-import type { ExternalMemberFacts } from '../../../../protocol/external.ts';
+import type { ExternalMemberFacts, SetDetails } from '../../../../protocol/external.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { enablesMechanism } from '../../changes/users/users.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
@@ -172,7 +172,7 @@ function refusalOf(
     case 'standalone':
       return cannotAdopt(
         `${host} is a standalone server`,
-        manual('restart it with replication.replSetName and a keyfile, and run rs.initiate()'),
+        manual('delete this database, and run belay adopt for that server'),
       );
     case 'sharded':
       return cannotAdopt(
@@ -208,20 +208,15 @@ function versionMismatch(set: SharedSet): Block | null {
       `the members run different release series: ${series.sort().join(', ')}`,
       manual('finish their upgrade first'),
     );
-  if (series[0] === seriesOf(set.desired.version)) return null;
+  if (series.every((one) => one === seriesOf(set.desired.version))) return null;
   return cannotAdopt(
     `${set.config._id} runs ${set.database.binaryVersion}, but spec.version is ${set.desired.version}`,
     editSpec(`set spec.version to "${series[0]}", and upgrade after the adoption`, 'spec.version'),
   );
 }
 
-function detailMismatches({ observed, desired, primary, config }: SharedSet): readonly Block[] {
-  const details = observed.adoption?.members.find(({ host }) => host === primary)?.details;
-  if (details === undefined) return [];
-  const { tlsMode, dataBytes, requiredModes } = details;
-  const tls = 'spec.security.tls';
-  // No client logs in to a backup member.
-  const found = (desired.adoption?.backupsOnly ? [] : requiredModes)
+export const authenticationMismatches = (desired: Desired, { requiredModes }: SetDetails): readonly Block[] =>
+  requiredModes
     .filter(({ mode }) => enablesMechanism(desired, mode === 'X509' ? 'MONGODB-X509' : mode) === false)
     .map(({ mode, user }) =>
       cannotAdopt(
@@ -229,23 +224,31 @@ function detailMismatches({ observed, desired, primary, config }: SharedSet): re
         editSpec(`add ${mode} to spec.security.authentication.modes`, 'spec.security.authentication.modes'),
       ),
     );
+
+/** `name` is that of the replica set or server. */
+export function tlsMismatch(desired: Desired, name: string, { tlsMode }: SetDetails): Block | null {
+  const tls = 'spec.security.tls';
   if (tlsMode !== desired.tlsMode)
-    found.push(
-      cannotAdopt(
-        `${config._id} has the TLS mode ${tlsMode}, but ${tls}.mode is ${desired.tlsMode}`,
-        editSpec(`set ${tls}.mode to ${tlsMode}, and change it after the adoption`, `${tls}.mode`),
-      ),
+    return cannotAdopt(
+      `${name} has the TLS mode ${tlsMode}, but ${tls}.mode is ${desired.tlsMode}`,
+      editSpec(`set ${tls}.mode to ${tlsMode}, and change it after the adoption`, `${tls}.mode`),
     );
-  else if (tlsMode !== 'disabled' && desired.suppliedCertificates === undefined)
-    found.push(
-      cannotAdopt(
-        `the members and clients of ${config._id} would not trust certificates from Belay's CA`,
-        editSpec(
-          `supply certificates from their CA with ${tls}.certsSecretPrefix`,
-          `${tls}.certsSecretPrefix`,
-        ),
-      ),
-    );
+  if (tlsMode === 'disabled' || desired.suppliedCertificates !== undefined) return null;
+  return cannotAdopt(
+    `the members and clients of ${name} would not trust certificates from Belay's CA`,
+    editSpec(`supply certificates from their CA with ${tls}.certsSecretPrefix`, `${tls}.certsSecretPrefix`),
+  );
+}
+
+function detailMismatches({ observed, desired, primary, config }: SharedSet): readonly Block[] {
+  const details = observed.adoption?.members.find(({ host }) => host === primary)?.details;
+  if (details === undefined) return [];
+  const { dataBytes } = details;
+  const found = [
+    // No client logs in to a backup member.
+    ...(desired.adoption?.backupsOnly ? [] : authenticationMismatches(desired, details)),
+    tlsMismatch(desired, config._id, details),
+  ].filter((block) => block !== null);
   // Only the operator knows the size of a claim. `joinObstacle` checks the space that a pod reports.
   if (
     desired.kubernetes === undefined &&

@@ -1,7 +1,7 @@
 /** FinishAdoption, AbortAdoption and ResumeAdoption. They set the stage, and the planners do the work. */
 
 import { hasKeys, usesImportedKey } from '../../changes/keyfile/keyfile.ts';
-import { isAdoptionAt } from '../../core/activity/adoption.ts';
+import { isAdoptionAt, replacesStandalone } from '../../core/activity/adoption.ts';
 import { keysOf } from '../../core/keyIds.ts';
 import { ended, type OperationRule, RUNNING, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -27,16 +27,26 @@ export const FINISH_ADOPTION: OperationRule = {
   ...STARTS_AT_ONCE,
   reached: (input) => (isAdoptionAt(input.state, 'Finished') ? notAdopting(input) : null),
   refuse: (input) => {
-    if (isAdoptionAt(input.state, 'AwaitingFinish')) return finishRefusal(input);
+    if (isAdoptionAt(input.state, 'AwaitingFinish'))
+      return replacesStandalone(input.state) ? null : finishRefusal(input);
     if (isAdoptionAt(input.state, 'Finishing')) return null;
     return (
       notAdopting(input) ?? `the adoption is at the stage ${input.state.adoption?.stage}, not AwaitingFinish`
     );
   },
-  waitFor: (input) => (isAdoptionAt(input.state, 'AwaitingFinish') ? finishWait(input) : null),
+  waitFor: (input) =>
+    isAdoptionAt(input.state, 'AwaitingFinish') && !replacesStandalone(input.state)
+      ? finishWait(input)
+      : null,
   begin: begin((state) => withStage(state, 'Finishing')),
   progress: ({ state, desired, all }) => {
     if (!isAdoptionAt(state, 'Finished')) return RUNNING;
+    const dataPath = state.adoption?.standalone?.server?.dataPath;
+    if (dataPath !== undefined)
+      return ended(
+        'Succeeded',
+        `${dataPath} now belongs to ${state.members[0]?.name}; keep it, and never start the old server on it`,
+      );
     const keys = keysOf(state);
     const restarted = keys.length === 1 ? all.filter((view) => hasKeys(view, keys)).length : 0;
     if (usesImportedKey(state) || restarted < all.length)
@@ -72,7 +82,7 @@ export const ABORT_ADOPTION: OperationRule = {
       ? ended(
           'Succeeded',
           [
-            ...(state.adoption?.backupsOnly?.noPrimarySince === undefined
+            ...(state.adoption?.backupsOnly?.noPrimarySince === undefined && !replacesStandalone(state)
               ? [`${replicaSetName(desired)} has its original members`]
               : []),
             ...abortNotes(input),
@@ -80,12 +90,19 @@ export const ABORT_ADOPTION: OperationRule = {
         )
       : ended('Cancelled', 'the adoption was resumed');
   },
-  cancel: ({ state }) => (isAdoptionAt(state, 'Aborting') ? withResumed(state) : state),
+  cancel: ({ state }) => {
+    if (!isAdoptionAt(state, 'Aborting')) return state;
+    return replacesStandalone(state)
+      ? 'the files are being returned to the standalone server'
+      : withResumed(state);
+  },
 };
 
 export const RESUME_ADOPTION: OperationRule = {
   ...STARTS_AT_ONCE,
   refuse: (input) => {
+    if (replacesStandalone(input.state))
+      return 'the adoption of a standalone server continues by itself; after an abort, adopt it again';
     if (isAdoptionAt(input.state, 'BackupsOnly', 'Moving', 'Aborting')) return null;
     return notAdopting(input) ?? `there is nothing to resume at the stage ${input.state.adoption?.stage}`;
   },

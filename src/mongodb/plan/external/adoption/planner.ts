@@ -1,22 +1,32 @@
 /** The planners of an adoption. Until the votes have moved, they hide the planners that assume a managed primary. */
+
 import { editSpec } from '../../../../model/remedies/remedy.ts';
 import { planOplog } from '../../changes/rollout/oplog.ts';
-import { isAdoptionAt, isBackupsOnly } from '../../core/activity/adoption.ts';
+import { isAdoptionAt, isBackupsOnly, replacesStandalone } from '../../core/activity/adoption.ts';
 import { blocked, type Planner, verdict } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
 import { checksOf, withoutPrimary } from './checks.ts';
 import { ownerChanges, withoutOwnersPrimary } from './ownerChanges.ts';
 import { sharedSetOf } from './sharedSet.ts';
 import { stopIfShutOut } from './shutOut.ts';
+import { planStandalone } from './standalone.ts';
 import { sharesReplicaSet } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
 
 /** Runs before anything is created, stopped or deleted. */
 export const planAdoptionChecks: Planner = (input) => {
   const { state, desired } = input;
+  if (
+    replacesStandalone(state) &&
+    (desired.deleting === null ? !isAdoptionAt(state, 'Aborted') : sharesReplicaSet(state))
+  )
+    return planStandalone(input);
   if (desired.deleting !== null) return sharesReplicaSet(state) ? planTakeover(input) : null;
   if (isAdoptionAt(state, 'Aborted')) {
-    const detail = `the adoption was aborted, and ${replicaSetName(desired)} has its original members`;
+    const back = replacesStandalone(state)
+      ? 'the standalone server has its files'
+      : `${replicaSetName(desired)} has its original members`;
+    const detail = `the adoption was aborted, and ${back}`;
     const remedy = { action: 'DeleteDatabase', description: "delete Belay's unused members" } as const;
     return verdict([blocked('AdoptionAborted', detail, remedy)], true);
   }
@@ -43,6 +53,7 @@ export const unlessBackupsOnly =
     isBackupsOnly(input.state) ? null : planner(input);
 
 export const planTakeover: Planner = (input) => {
+  if (replacesStandalone(input.state)) return null;
   if (!isAdoptionAt(input.state, 'Checking', 'BackupsOnly', 'Moving', 'Aborting', 'Finishing')) return null;
   const next = nextOfAdoption(input);
   // A larger oplog is a remedy that must not wait for the end of the takeover.

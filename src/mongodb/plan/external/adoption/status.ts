@@ -4,7 +4,12 @@ import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import type { DirectClient } from '../../../../protocol/clients.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
-import { isAdoptionAt, isTakingOver, staysWithOwner } from '../../core/activity/adoption.ts';
+import {
+  isAdoptionAt,
+  isTakingOver,
+  replacesStandalone,
+  staysWithOwner,
+} from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { configOf, views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -30,6 +35,10 @@ export function adoptionStatus(cluster: Cluster): Pick<MongoDBStatus, 'adoption'
   const { state, observed } = cluster;
   const { adoption } = state;
   if (adoption === undefined) return {};
+  if (adoption.standalone !== undefined) {
+    const dataPath = adoption.standalone.server?.dataPath;
+    return { adoption: { stage: adoption.stage, externalMembers: [], ...(dataPath && { dataPath }) } };
+  }
   const clients = adoption.stage === 'AwaitingFinish' ? observed.adoption?.clients : undefined;
   const differences = settingsDifferences(cluster);
   const config = sharedSetOf(cluster)?.config ?? configOf(views(state, observed));
@@ -71,7 +80,10 @@ export function clientWarnings(cluster: Cluster): readonly ProblemDraft[] {
 
 /** What has to change before the adoption can be finished. */
 export function finishWarnings(input: PlannerInput): readonly ProblemDraft[] {
-  const block = isAdoptionAt(input.state, 'AwaitingFinish') ? lastingFinishObstacle(input) : null;
+  const block =
+    isAdoptionAt(input.state, 'AwaitingFinish') && !replacesStandalone(input.state)
+      ? lastingFinishObstacle(input)
+      : null;
   if (block === null) return [];
   return [
     problem(
@@ -82,14 +94,15 @@ export function finishWarnings(input: PlannerInput): readonly ProblemDraft[] {
   ];
 }
 
-const AWAITING_FINISH = problem('AwaitingFinish', 'the adoption is not finished and can still be aborted', {
-  action: 'FinishAdoption',
-  description: 'when all applications use the new connection string, finish the adoption',
-});
+const awaitingFinish = (state: State): ProblemDraft =>
+  problem('AwaitingFinish', 'the adoption is not finished and can still be aborted', {
+    action: 'FinishAdoption',
+    description: `when all applications ${replacesStandalone(state) ? 'work' : 'use the new connection string'}, finish the adoption`,
+  });
 
 export const adoptionWarnings = (input: PlannerInput): readonly ProblemDraft[] => [
   ...(input.desired.adoption?.minOplogWindow === undefined && beforeFirstVote(input) ? [OPLOG_HISTORY] : []),
   ...clientWarnings(input),
   ...finishWarnings(input),
-  ...(isAdoptionAt(input.state, 'AwaitingFinish') ? [AWAITING_FINISH] : []),
+  ...(isAdoptionAt(input.state, 'AwaitingFinish') ? [awaitingFinish(input.state)] : []),
 ];

@@ -41,6 +41,7 @@ import {
   sharedSetOf,
 } from './sharedSet.ts';
 import { isShutOut } from './shutOut.ts';
+import { STANDALONE_STEPS } from './standaloneSteps.ts';
 import { withAdoption } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
 import type { AdoptionState, AdoptionStep, PrimaryCommand } from './types.ts';
@@ -48,6 +49,7 @@ import type { AdoptionState, AdoptionStep, PrimaryCommand } from './types.ts';
 const COMMON = { ...BACKGROUND_STEP, target: replicaSetTarget, guard: guardPlanned };
 
 export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
+  ...STANDALONE_STEPS,
   addSystemUsers: {
     ...COMMON,
     onIntent: (state, step) => {

@@ -3,9 +3,28 @@ import type { AdoptionStage } from '../../../../model/kinds/adoption.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 import type { ExternalClient, ExternalMemberFacts } from '../../../../protocol/external.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { LocalServer } from '../../../../protocol/standalone.ts';
+
+/** Empty until the server has been inspected. */
+export interface StandaloneState {
+  /** Where the member takes its place. */
+  readonly place?: { readonly host: string; readonly port: number };
+  readonly server?: LocalServer;
+  /** During an abort: the version of the config that stops the member. */
+  readonly stoppedWith?: number;
+  /** The member no longer has the files. `leftovers`: why its additions are still in them. */
+  readonly returned?: { readonly leftovers?: string };
+}
+
+export type StandaloneStep =
+  | { readonly kind: 'replaceServer'; readonly member: string; readonly configVersion: number }
+  | { readonly kind: 'stopReplacement'; readonly member: string; readonly configVersion: number }
+  | { readonly kind: 'returnFiles'; readonly member: string };
 
 export interface AdoptionState {
   readonly stage: AdoptionStage;
+  /** Present if a standalone server is adopted. There are no external members then. */
+  readonly standalone?: StandaloneState;
   /** The external members as they were before Belay changed them. An abort restores these entries. */
   readonly original: readonly ConfigMember[];
   /** Belay's system users in the replica set. */
@@ -75,4 +94,5 @@ export type PrimaryCommand = { readonly replicaSet: string; readonly primary: st
 
 export type AdoptionStep =
   | PrimaryCommand
+  | StandaloneStep
   | { readonly kind: 'stopBackupMember'; readonly member: string; readonly configVersion: number };

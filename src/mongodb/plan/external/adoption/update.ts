@@ -3,7 +3,7 @@
 import { equalValues } from '../../../../base/equal.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { releaseImportedKey } from '../../changes/keyfile/keyfile.ts';
-import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
+import { isAdoptionAt, isTakingOver, replacesStandalone } from '../../core/activity/adoption.ts';
 import { type PlannerInput, withState } from '../../core/planner.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
@@ -27,6 +27,7 @@ import {
   sharedSetOf,
   withoutVote,
 } from './sharedSet.ts';
+import { updateStandalone } from './standalone.ts';
 import { withAdoption } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
 import type { AdoptionState } from './types.ts';
@@ -35,6 +36,7 @@ export function updateAdoption(input: PlannerInput): State {
   const { state: before, desired } = input;
   if (desired.deleting !== null && isAdoptionAt(before, 'BackupsOnly', 'Moving', 'AwaitingFinish'))
     return withStage(before, 'Aborting');
+  if (replacesStandalone(before)) return updateStandalone(input);
   if (!isAdoptionAt(before, 'Checking', 'BackupsOnly', 'Moving', 'Aborting', 'Finishing')) return before;
   const set = sharedSetOf(input);
   const isLeavingOwner = isAdoptionAt(before, 'Aborting') && before.adoption?.backupsOnly !== undefined;

@@ -4,12 +4,18 @@ import type { Finding } from '../../../../api/external.ts';
 import { seriesOf } from '../../../../model/mongodb/series.ts';
 import { type Loose, mapAt, textAt } from '../../../../model/schema/paths.ts';
 import { parseBytes } from '../../../../model/schema/quantity.ts';
-import { commonFields, joiningSpec, joiningWarnings, type Proposal, usesX509 } from './document.ts';
+import {
+  backupPolicy,
+  commonFields,
+  joiningSpec,
+  joiningWarnings,
+  type Proposal,
+  usesX509,
+} from './document.ts';
 import { carriedOptions } from './options.ts';
 import { ALLOWLIST, ENCRYPTION, lostOption } from './settings.ts';
 import { type DiscoveryInput, type Survey, type SurveyedServer, warnings } from './types.ts';
 
-const POLICY = { recoveryWindow: '14d', drill: { cron: '0 4 * * sun', timeLimit: 'auto' } } as const;
 /**
  * The options that the hidden member takes from the source: those that decide how large its files are,
  * and which documents it accepts. It serves no queries.
@@ -21,7 +27,7 @@ export function backupsOnlySpec(survey: Survey): Proposal {
     ...commonFields(survey, 1),
     ...joiningSpec(survey, { backupsOnly: true }),
     // A missing storage has a blocker of its own.
-    backup: { storage: survey.backupsOnly?.storage ?? `${survey.name}-backups`, ...POLICY },
+    backup: backupPolicy(survey.backupsOnly?.storage ?? `${survey.name}-backups`),
   };
   const options = Object.entries(carriedOptions(survey, base).config).filter(([key]) => CARRIED.test(key));
   const lost = [...survey.reference.options.keys()].filter(
@@ -77,7 +83,7 @@ const FIXES: Readonly<Record<string, string>> = {
   LoginFailed:
     "pass the members' keyfile with --keyfile, or with X.509 a member's certificate with --certificate, and put no user into the connection string",
   NoAuthentication: `${ADD_KEYFILE}; then pass --keyfile mongodb.key`,
-  Standalone: `set replication.replSetName; ${ADD_KEYFILE}; then run rs.initiate(), and pass --keyfile mongodb.key`,
+  Standalone: `omit --backups-only, and Belay runs the server and backs it up; to keep running it yourself, set replication.replSetName; ${ADD_KEYFILE}; then run rs.initiate(), and pass --keyfile mongodb.key`,
   Horizons: 'remove them with rs.reconfig(), or copy the data into a new database with belay migrate',
 };
 
@@ -107,7 +113,7 @@ function volumeBytes(spec: Loose): number {
 }
 
 /** Keeps the backup policy and the other settings of a database that already backs the replica set up. */
-export function continuedSpec({ existing, backupsOnly }: Survey, discovered: Loose): Loose {
+export function continuedSpec({ existing, backupsOnly, backup }: Survey, discovered: Loose): Loose {
   if (existing === undefined) return discovered;
   const current = mapAt(existing.document, 'spec');
   const settings = (isOfMember: boolean): Loose =>
@@ -115,7 +121,7 @@ export function continuedSpec({ existing, backupsOnly }: Survey, discovered: Loo
       Object.entries(current).filter(([key]) => OF_BACKUP_MEMBER.includes(key) === isOfMember),
     );
   const isSameSeries = seriesOf(textAt(current, 'version') ?? '') === discovered['version'];
-  const storage = backupsOnly?.storage;
+  const storage = (backupsOnly ?? backup)?.storage;
   return {
     ...settings(false),
     ...discovered,

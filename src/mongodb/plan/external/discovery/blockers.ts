@@ -32,7 +32,7 @@ const KINDS: Readonly<Record<string, readonly [code: string, what: string, fix: 
   standalone: [
     'Standalone',
     'is a standalone server',
-    'restart it with replication.replSetName and security.keyFile, and run rs.initiate(); or copy it with belay migrate',
+    'adopt it on a host, with only this server in the connection string; or copy it with belay migrate',
   ],
   uninitiated: ['NotInitiated', 'has no replica set configuration', 'run rs.initiate() on it'],
   router: ['Sharded', 'is a router, and sharded clusters cannot be adopted or watched', COPY],

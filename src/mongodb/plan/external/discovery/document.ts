@@ -12,12 +12,15 @@ import { applicationWarnings, minOplogWindowOf } from './clients.ts';
 import { carriedOptions } from './options.ts';
 import { type MemberDetails, type Survey, warnings } from './types.ts';
 
-const CERTIFICATE_PREFIX = 'adopted';
+export const CERTIFICATE_PREFIX = 'adopted';
 const DEFAULT_VOLUME_GIB = 10;
 
-export const secretNames = (name: string): Readonly<Record<'watch' | 'keyfile' | 'certificate', string>> => ({
+export const secretNames = (
+  name: string,
+): Readonly<Record<'watch' | 'keyfile' | 'login' | 'certificate', string>> => ({
   watch: `${name}-watch`,
   keyfile: `${name}-adopted-keyfile`,
+  login: `${name}-adopted-login`,
   certificate: certificateSecret(CERTIFICATE_PREFIX, name),
 });
 
@@ -57,10 +60,18 @@ export interface Proposal {
   readonly findings: readonly Finding[];
 }
 
+export const volumeFor = (bytes: number): Loose =>
+  bytes > DEFAULT_VOLUME_GIB * GIB ? { storage: { size: `${Math.ceil(bytes / GIB)}Gi` } } : {};
+
+export const backupPolicy = (storage: string): Loose => ({
+  storage,
+  recoveryWindow: '14d',
+  drill: { cron: '0 4 * * sun', timeLimit: 'auto' },
+});
+
 /** The fields with which Belay's members join the replica set. `adoption` has further fields of that section. */
 export function joiningSpec(survey: Survey, adoption: Loose): Loose {
   const { reference, name } = survey;
-  const volumeGib = Math.ceil((2 * reference.dataBytes + oplogBytes(reference)) / GIB);
   const certified = certifiedHosts(survey);
   return {
     adoption: {
@@ -70,7 +81,7 @@ export function joiningSpec(survey: Survey, adoption: Loose): Loose {
     },
     security: securityOf(reference),
     ...(certified !== null && certified.length > 0 && { placement: { hosts: certified } }),
-    ...(volumeGib > DEFAULT_VOLUME_GIB && { storage: { size: `${volumeGib}Gi` } }),
+    ...volumeFor(2 * reference.dataBytes + oplogBytes(reference)),
   };
 }
 
@@ -84,6 +95,7 @@ export function takeoverSpec(survey: Survey): Proposal {
     ...commonFields(survey, data.length + added),
     ...(listed > 0 && { memberConfig: memberConfig.slice(0, listed) }),
     ...joiningSpec(survey, { minOplogWindow: minOplogWindowOf(survey) }),
+    ...(survey.backup && { backup: backupPolicy(survey.backup.storage) }),
   };
   const { config, findings } = carriedOptions(survey, base);
   return {

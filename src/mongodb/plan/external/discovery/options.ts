@@ -28,6 +28,22 @@ const NOTABLE = /^(net\.(tls|ssl)\.(CRLFile|allowInvalid|clusterCAFile)|storage\
 const optionsOf = ({ settings, options }: MemberDetails): ReadonlyMap<string, unknown> =>
   new Map(settings ? Object.entries(settings.options) : [...options].filter(([key]) => !managedKey(key)));
 
+/** The options that this spec may have. */
+export function acceptedOptions(
+  spec: Readonly<Record<string, unknown>>,
+  candidates: readonly (readonly [string, unknown])[],
+): ReadonlyMap<string, unknown> {
+  const { problems } = validate({
+    apiVersion: API_VERSION,
+    kind: 'MongoDB',
+    metadata: { name: 'discovered' },
+    spec: { ...spec, additionalMongodConfig: Object.fromEntries(candidates) },
+  });
+  return new Map(
+    candidates.filter(([key]) => !problems.some(({ path }) => path === `${OPTIONS_FIELD}.${key}`)),
+  );
+}
+
 export function carriedOptions(
   survey: Survey,
   spec: Readonly<Record<string, unknown>>,
@@ -35,15 +51,7 @@ export function carriedOptions(
   const candidates = [...optionsOf(survey.reference)].filter(
     ([key]) => isHarmlessOption(key) && !ALLOWLIST.test(key),
   );
-  const { problems } = validate({
-    apiVersion: API_VERSION,
-    kind: 'MongoDB',
-    metadata: { name: 'discovered' },
-    spec: { ...spec, additionalMongodConfig: Object.fromEntries(candidates) },
-  });
-  const carried = new Map(
-    candidates.filter(([key]) => !problems.some(({ path }) => path === `${OPTIONS_FIELD}.${key}`)),
-  );
+  const carried = acceptedOptions(spec, candidates);
   return {
     config: Object.fromEntries([...carried].sort(([a], [b]) => (a < b ? -1 : 1))),
     findings: [...referenceFindings(survey, carried), ...memberFindings(survey, carried)],

@@ -47,7 +47,7 @@ function reportOn(input: DiscoveryInput): Omit<DiscoveryReport, 'secrets'> {
   return { replicaSet: summaryOf(survey), document: unsupported.length > 0 ? null : document, findings };
 }
 
-const documentBlockers = (document: unknown): readonly Finding[] =>
+export const documentBlockers = (document: unknown): readonly Finding[] =>
   validate(document).problems.map(({ path, message }) =>
     blocker('DocumentInvalid', `${path} ${message}`, 'change the name or the replica set accordingly'),
   );

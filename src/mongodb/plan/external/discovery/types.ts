@@ -49,6 +49,8 @@ export interface SurveyedServer {
   /** The server's name in the configuration, which a connection string need not use. */
   readonly me: string | null;
   readonly primary: boolean;
+  /** Tells the process from others at the same address. */
+  readonly processId?: string;
   readonly keyRejected: boolean;
   /** The server does not accept the new members' certificate as that of a member. */
   readonly certificateRejected?: boolean;
@@ -67,6 +69,7 @@ export interface DiscoveryInput {
   readonly namespace: string;
   readonly watch: boolean;
   readonly backupsOnly?: { readonly storage?: string | undefined } | undefined;
+  readonly backup?: { readonly storage: string } | undefined;
   /** The database of this name, if it only backs the replica set up. */
   readonly existing?: ExistingDatabase | undefined;
   /** The seeds of the connection string, then the other members. */

@@ -1,6 +1,6 @@
 import { formatCount, formatList } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
-import { isAdoptionAt } from '../../core/activity/adoption.ts';
+import { isAdoptionAt, replacesStandalone } from '../../core/activity/adoption.ts';
 import { missingCertificate } from '../../core/certificates/missing.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import { hasNoUsers } from '../../core/dataCopy.ts';
@@ -93,7 +93,7 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
     );
   }
   const strangers = members.filter((v) => v.database?.usersExist === true).map((v) => v.member.name);
-  if (strangers.length > 0) {
+  if (strangers.length > 0 && !replacesStandalone(input.state)) {
     const detail = `${formatList(strangers)} already ${strangers.length === 1 ? 'has' : 'have'} users, but ${set.name} was never initiated`;
     return blockedAt(
       { members: strangers },

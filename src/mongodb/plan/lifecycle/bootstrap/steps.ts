@@ -1,4 +1,5 @@
 import { formatCount } from '../../../../base/units.ts';
+import { replacesStandalone } from '../../core/activity/adoption.ts';
 import { type Cluster, viewsOfSet } from '../../core/cluster.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { guardPrimary, type Refusal, refuse } from '../../core/guard.ts';
@@ -40,7 +41,12 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
     guard: guardPrimary,
     onSuccess: (state, step) => withReplicaSet(state, step.replicaSet, { stage: 'users' }),
     predict: withUsersCreated,
-    describe: () => harmless('create userAdmin on the primary using the localhost exception'),
+    describe: (_, { state }) =>
+      harmless(
+        replacesStandalone(state)
+          ? 'create belay-userAdmin; existing users are not changed'
+          : 'create userAdmin on the primary using the localhost exception',
+      ),
   },
 };
 
@@ -60,7 +66,7 @@ function guardInitiate({ replicaSet: set, via }: StepOf<'initiate'>, cluster: Cl
     return refuse('OperationPending', `a platform operation on ${busy.member.name} is in progress`);
   if (initiated(members) !== false)
     return refuse('AlreadyInitiated', `a member of ${set} already belongs to a replica set`);
-  if (members.some((v) => v.database?.usersExist === true))
+  if (members.some((v) => v.database?.usersExist === true) && !replacesStandalone(state))
     return refuse('AlreadyInitiated', `a member of ${set} already has data`);
   return null;
 }

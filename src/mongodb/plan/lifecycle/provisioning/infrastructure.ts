@@ -2,6 +2,7 @@ import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { upgradeStep } from '../../../../model/index.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { MemberFacts, ProcessFacts } from '../../../../protocol/facts.ts';
+import { replacesStandalone } from '../../core/activity/adoption.ts';
 import { missingCertificate } from '../../core/certificates/missing.ts';
 import { hasExpired } from '../../core/certificates/need.ts';
 import { startHold } from '../../core/collation.ts';
@@ -116,6 +117,7 @@ export function hasPortConflict(
 ): boolean {
   if (desired.port !== null || view.member.process !== undefined || view.member.serviceId === null)
     return false;
+  if (replacesStandalone(state)) return false;
   const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
   // Clients know a router's port once it has served.
   const known = set === undefined ? view.member.stage === 'active' : !isBeforeInitiate(set);
