@@ -34,6 +34,8 @@ export const RESTORE = 'docs/tasks/restore.md';
 export const MIGRATE = 'docs/tasks/migrate.md';
 /** Its commands need three sites, so test/real/manual/sites-tutorial.test.ts runs them. */
 export const SITES_TUTORIAL = 'docs/tutorials/sites.md';
+/** Its commands need a standalone server, so test/real/manual/standalone-tutorial.test.ts runs them. */
+export const STANDALONE_TUTORIAL = 'docs/tutorials/standalone.md';
 /** Its commands need an intruder, so test/real/manual/break-in.test.ts runs them. */
 export const BREAK_IN = 'docs/tasks/break-in.md';
 /** It stops Belay, so test/real/manual/leave.test.ts runs it. */
@@ -66,7 +68,7 @@ export async function installation(text = ''): Promise<Stack> {
   return stack;
 }
 
-function shell(
+export function shell(
   stack: Stack,
   home: string,
   command: string,

@@ -66,7 +66,6 @@ test('the application keeps its connection, and waits only for a restart', { tim
   expect(server.process.exitCode).toBe(0);
   await untilWriting();
   await expectAllWrites();
-  process.stderr.write(`pauses: ${application.pauses}\n`);
   expect(Math.max(0, ...application.pauses)).toBeLessThan(10_000);
 });
 
@@ -112,6 +111,5 @@ test('a second adoption finishes, and its lone member restarts at once', { timeo
   await stack.run('restart', 'shop');
   await untilWriting();
   await expectAllWrites();
-  process.stderr.write(`pauses: ${application.pauses}\n`);
   expect(Math.max(0, ...application.pauses.slice(earlier))).toBeLessThan(10_000);
 });

@@ -26,6 +26,7 @@ import {
   RESTORE,
   read,
   SITES_TUTORIAL,
+  STANDALONE_TUTORIAL,
   UPGRADE_MONGODB,
   WATCH,
 } from '../../support/pages.ts';
@@ -45,6 +46,7 @@ test.for(
         MIGRATE,
         RESTORE,
         SITES_TUTORIAL,
+        STANDALONE_TUTORIAL,
         LEAVE,
         UPGRADE_MONGODB,
       ].includes(page),
