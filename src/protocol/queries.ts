@@ -121,6 +121,10 @@ export const currentOp = z.object({
     .object({ openMillis: number, idle: z.boolean().describe('No statement is running.') })
     .optional()
     .describe('The open transaction that the operation belongs to.'),
+  indexBuild: z
+    .object({ phase: text, percent: number.optional().describe('Of this phase, if it can be measured.') })
+    .optional()
+    .describe("The progress of the member's thread that builds indexes."),
   ended: z.boolean().optional().describe('After a kill: the member no longer reports the operation.'),
 });
 export type CurrentOp = z.output<typeof currentOp>;
@@ -163,9 +167,14 @@ export const operationText = ({ operation, namespace }: CurrentOp): string =>
 export const estimateText = ({ before, after }: NonNullable<SlowQuery['estimate']>): string =>
   `${before} documents examined; with the index, an estimated ${Math.max(1, after)} at most`;
 
-/** For a statement of a transaction, which may hold locks from its earlier statements. */
-export const transactionText = ({ transaction }: CurrentOp): string =>
-  transaction?.idle === false ? ` (transaction open for ${formatDuration(transaction.openMillis)})` : '';
+/** The progress of an index build, or the age of a statement's transaction, which may hold locks from its earlier statements. */
+export function progressText({ indexBuild, transaction }: CurrentOp): string {
+  if (indexBuild !== undefined)
+    return ` (${indexBuild.phase}${indexBuild.percent === undefined ? '' : `, ${indexBuild.percent} %`})`;
+  return transaction?.idle === false
+    ? ` (transaction open for ${formatDuration(transaction.openMillis)})`
+    : '';
+}
 
 export const defaultIndexName = (key: readonly (readonly unknown[])[]): string => key.flat().join('_');
 

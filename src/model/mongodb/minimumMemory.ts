@@ -12,6 +12,9 @@ export const MINIMUM_MEMORY: Minimums = { mongod: 768 * MIB, mongos: 384 * MIB }
  */
 export const MINIMUM_SHARED_MEMORY: Minimums = { mongod: GIB, mongos: 512 * MIB };
 
+/** The least memory with which a server starts, so a smaller size must lack its unit. */
+export const STARTS_WITH: Bytes = 64 * MIB;
+
 /** What a shared limit has to hold. */
 export const SHARED_BY: Readonly<Record<keyof Minimums, string>> = {
   mongod: 'mongod, its agent and backups',

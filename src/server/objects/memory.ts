@@ -1,14 +1,12 @@
 /** Checks the memory that a document declares. */
 import type { Problem } from '../../base/error.ts';
-import { formatBytes, MIB } from '../../base/units.ts';
+import { formatBytes } from '../../base/units.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { parseBytes } from '../../model/index.ts';
 import { overrideSections } from '../../model/kinds/shards.ts';
-import { MINIMUM_MEMORY, memoryText } from '../../model/mongodb/minimumMemory.ts';
+import { MINIMUM_MEMORY, memoryText, STARTS_WITH } from '../../model/mongodb/minimumMemory.ts';
 import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 
-/** The least memory with which a server starts, so a smaller size must lack its unit. */
-const STARTS_WITH = 64 * MIB;
 const ROUTER_FIELD = 'spec.mongos.resources.memory';
 const SECTIONS = [
   'spec.resources',

@@ -9,10 +9,10 @@ import {
   type MissingMember,
   planHistory,
   planText,
+  progressText,
   type SlowQuery,
   stateOf,
   suggestedChanges,
-  transactionText,
 } from '../../protocol/queries.ts';
 import { at, call, useGet } from '../api/client.ts';
 import { Verify } from '../rehearsals/RehearsalForm.tsx';
@@ -270,7 +270,7 @@ function CurrentOps({ database }: DatabaseProps): ReactNode {
                 Operation: (op) => (
                   <>
                     <Shape of={op} />
-                    <div className="muted small">{transactionText(op)}</div>
+                    <div className="muted small">{progressText(op)}</div>
                   </>
                 ),
                 Member: ({ member }) => <span className="member-name">{member}</span>,

@@ -64,6 +64,18 @@ test('an idle transaction is killed from the command line', async () => {
   await expect(session.commitTransaction()).rejects.toMatchObject({ codeName: 'NoSuchTransaction' });
 });
 
+test('current-ops shows the progress of an index build', async () => {
+  const parts = shop.collection('parts');
+  const tags = Array.from({ length: 200 }, (_, n) => n);
+  await parts.insertMany(Array.from({ length: 10_000 }, () => ({ tags })));
+  const building = parts.createIndex({ tags: 1 });
+  await expect
+    .poll(() => stack.run('current-ops', 'orders'), { timeout: LONG })
+    .toMatch(/shop\.parts +index build \((scanning collection|inserting keys [a-z ]+), \d+ %\)/);
+  await building;
+  await parts.drop();
+});
+
 test('a use on a replaced member is remembered, and the other indexes become unknown', async () => {
   const member = await db.member({ state: 'SECONDARY' });
   const read = { find: 'stock', filter: { report: 1 } };

@@ -28,6 +28,8 @@ const OF_APPLICATIONS = {
   appName: { $ne: 'belay-agent' },
   $nor: [{ ns: 'local.oplog.rs', 'effectiveUsers.user': '__system' }],
 };
+/** The message of the thread that builds indexes. The server repeats the phase, and appends the counts. */
+const INDEX_BUILD = /^Index Build: (.+?)(?: Index Build:|:|$)/;
 const END_POLL: Millis = 100;
 
 export interface Server {
@@ -41,6 +43,14 @@ const loginsOf = (users: readonly unknown[]): string[] =>
   users.map((user) => `${textAt(user, 'user')}@${textAt(user, 'db')}`);
 const millisOf = (micros: unknown): Millis => Math.round(Number(micros ?? 0) / 1000);
 
+/** The client's `createIndexes` only waits. A thread of each member builds the indexes, and has the progress. */
+function indexBuildOf({ msg, progress }: Document): CurrentOp['indexBuild'] {
+  const [, phase] = INDEX_BUILD.exec(String(msg)) ?? [];
+  if (phase === undefined) return undefined;
+  const percent = Math.min(100, Math.floor((100 * Number(progress?.done)) / Number(progress?.total)));
+  return { phase, ...(percent >= 0 && { percent }) };
+}
+
 export function currentOpOf(op: Document, process: string): CurrentOp {
   const logins = loginsOf(listAt(op, 'effectiveUsers'));
   const appName = textAt(op, 'appName') ?? '';
@@ -50,6 +60,7 @@ export function currentOpOf(op: Document, process: string): CurrentOp {
   const { namespace, operation, shape } = shapeOf(textAt(op, 'ns') ?? '', op['op'], command);
   const check = hash('sha256', `${process} ${op['connectionId']}`).slice(0, 6);
   const isThread = op['connectionId'] === undefined;
+  const indexBuild = indexBuildOf(op);
   const routedFor = textAt(op, 'clientMetadata', 'mongos', 'client');
   // A shard may report a router's login in place of the application's.
   const isRouted =
@@ -59,7 +70,7 @@ export function currentOpOf(op: Document, process: string): CurrentOp {
     id: `${op['opid']}:${check}`,
     runningMillis: millisOf(op['microsecs_running']),
     namespace,
-    operation: isThread ? (textAt(op, 'desc') ?? operation) : operation,
+    operation: indexBuild ? 'index build' : isThread ? (textAt(op, 'desc') ?? operation) : operation,
     shape,
     plan: planOf(op),
     waitingForLock: op['waitingForLock'] === true,
@@ -74,6 +85,7 @@ export function currentOpOf(op: Document, process: string): CurrentOp {
       users.includes(BACKUP_USER) ||
       OWN_APP.test(appName) ||
       INTERNAL_COMMAND.test(operation),
+    ...(indexBuild && { indexBuild }),
     ...(op['transaction']?.parameters?.autocommit === false && {
       transaction: { openMillis: millisOf(op['transaction'].timeOpenMicros), idle: false },
     }),
@@ -159,6 +171,7 @@ export async function readCurrentOps(server: Server, internal: boolean): Promise
       $match: {
         $or: [
           { opid: { $exists: true }, ...wanted },
+          { opid: { $exists: true }, msg: INDEX_BUILD },
           { type: 'idleSession', ...IN_TRANSACTION },
         ],
       },
@@ -172,7 +185,7 @@ export async function readCurrentOps(server: Server, internal: boolean): Promise
     else found.push(currentOpOf(op, server.process));
   const users = await sessionUsers(server.client, idle);
   return [...idle.map((op) => idleTransactionOf(op, server.process, users)), ...found]
-    .filter((op) => internal || !op.internal)
+    .filter((op) => internal || !op.internal || op.indexBuild !== undefined)
     .sort((a, b) => b.runningMillis - a.runningMillis)
     .slice(0, MAX_CURRENT_OPS);
 }

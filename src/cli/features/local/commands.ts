@@ -11,6 +11,7 @@ import {
   validate,
 } from '../../../model/index.ts';
 import { mapAt } from '../../../model/schema/paths.ts';
+import { memoryProblems } from '../../../server/objects/memory.ts';
 import { type Context, inform, kindOf, printData, printResult } from '../../core/context.ts';
 import {
   noteText,
@@ -60,12 +61,17 @@ export async function convert(context: Context, files: readonly string[]): Promi
       reports.push(reportOn(document, context.namespace, error, 'cannot be converted'));
       continue;
     }
+    const own = result.object === undefined ? undefined : toBelayDocument(document.value);
+    const refusals = memoryProblems(mapAt(own), null).map(({ path, message }) => ({
+      path,
+      message: `is refused for a new database: ${message}`,
+    }));
     const notes = conversionNotes({
       ...result,
-      warnings: warningsOf(document, result.warnings),
+      warnings: warningsOf(document, [...result.warnings, ...refusals]),
     });
     for (const note of notes) inform(context, noteText(document, note.kind, note));
-    if (result.object !== undefined) converted.push(toBelayDocument(document.value));
+    if (own !== undefined) converted.push(own);
   }
   await report(context, reports);
   if (context.output === 'name') context.terminal.out((await Promise.all(converted.map(nameOf))).join('\n'));

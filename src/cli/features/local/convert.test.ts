@@ -193,3 +193,23 @@ test.each([['convert'], ['plan'], ['apply', '--dry-run']])(
     });
   },
 );
+
+test("the memory limit of Percona's chart is raised, so that apply accepts the converted document", async () => {
+  const resources = 'resources: {limits: {cpu: 300m, memory: 0.5G}, requests: {cpu: 300m, memory: 0.5G}}';
+  const { code, out, err } = await convert(`apiVersion: psmdb.percona.com/v1
+kind: PerconaServerMongoDB
+metadata: {name: chart}
+spec:
+  image: percona/percona-server-mongodb:8.0.8-3
+  replsets:
+    - {name: rs0, size: 3, configuration: "security: {enableEncryption: false}", ${resources}}
+`);
+  expect(code, err).toBe(0);
+  expect(err).toMatch(/resources\.limits\.memory +is raised to 768Mi/);
+  expect(await admittedSpec(out)).toMatchObject({ resources: { memory: '768Mi' } });
+});
+
+test('convert warns of a memory limit that it keeps and apply would refuse', async () => {
+  const { err } = await convert(resource(`${RS}, podSpec: {memory: 0.5G}`));
+  expect(err).toContain('is refused for a new database: mongod can stall with 0.5G');
+});

@@ -7,11 +7,11 @@ import {
   operationText,
   planHistory,
   planText,
+  progressText,
   type SlowQuery,
   type SlowQueryReport,
   stateOf,
   suggestedChanges,
-  transactionText,
   type UnusedIndexReport,
 } from '../../../protocol/queries.ts';
 import { getObject } from '../../core/connection/client.ts';
@@ -224,7 +224,7 @@ export async function currentOps(context: Context, name: string, all: boolean): 
       op.appName,
       ...(wide ? [op.client, op.plan] : []),
       op.namespace,
-      `${op.operation} ${shortened(op.shape, wide)}${transactionText(op)}`.trimEnd(),
+      `${op.operation} ${shortened(op.shape, wide)}`.trimEnd() + progressText(op),
     ].map((cell) => cell || '–'),
   );
   const headings = ['ID', 'TIME', 'STATE', 'USER', 'APP', ...(wide ? ['CLIENT', 'PLAN'] : [])];

@@ -1,8 +1,10 @@
 /** Conversions that MongoDBCommunity and PerconaServerMongoDB share. They return templates for `render`. */
 import { resolveVersion } from '../../mongodb/catalog.ts';
 import { flattenConfig, managedKey, unclearKeyProblems } from '../../mongodb/managedKeys.ts';
+import { MINIMUM_MEMORY, memoryText, STARTS_WITH } from '../../mongodb/minimumMemory.ts';
 import { isDnsLabel } from '../../schema/network.ts';
 import { type Loose, mapAt } from '../../schema/paths.ts';
+import { parseBytes } from '../../schema/quantity.ts';
 import { Field, render } from './field.ts';
 
 /** A belay.dev/v1 object, and the section of the source that declares it. */
@@ -58,13 +60,22 @@ export function userOf(database: string, user: Field, more: Loose = {}): Draft {
 }
 
 /** Limits take precedence over requests. */
-export function resourcesOf(resources: Field): Loose {
+export function resourcesOf(resources: Field, product: keyof typeof MINIMUM_MEMORY = 'mongod'): Loose {
   const amount = (name: string): Field => {
     const [limit, request] = [resources.at(`limits.${name}`), resources.at(`requests.${name}`)];
     if (limit.isSet && !request.accept(limit.value)) request.ignore('the limit applies');
     return quantity(limit.isSet ? limit : request);
   };
-  return { cpu: amount('cpu'), memory: amount('memory') };
+  return { cpu: amount('cpu'), memory: atLeast(amount('memory'), product) };
+}
+
+/** Other operators' examples have less memory than Belay accepts. */
+function atLeast(memory: Field, product: keyof typeof MINIMUM_MEMORY): Field {
+  const size = parseBytes(String(memory.value));
+  if (!size.ok || size.value < STARTS_WITH || size.value >= MINIMUM_MEMORY[product]) return memory;
+  const minimum = memoryText(MINIMUM_MEMORY[product]);
+  memory.warn(`is raised to ${minimum}, because ${product} can stall with ${memory.value}`);
+  return memory.derive(minimum);
 }
 
 const quantity = (field: Field): Field =>

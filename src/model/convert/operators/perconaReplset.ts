@@ -82,7 +82,10 @@ export function routersOf(mongos: Field): Group {
   const size = mongos.at('size');
   const { 'net.port': port, ...options } = configurationOf(mongos, ['setParameter.cursorTimeoutMillis']);
   const members = Array.from({ length: size.count(1, MAX_ROUTERS) }, () => ({}));
-  const component = { additionalMongodConfig: options, resources: resourcesOf(mongos.at('resources')) };
+  const component = {
+    additionalMongodConfig: options,
+    resources: resourcesOf(mongos.at('resources'), 'mongos'),
+  };
   return { size, members, pods: [], port, component };
 }
 
