@@ -5,7 +5,8 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import type { Collection, MongoClient } from 'mongodb';
 import { MIB, MINUTE, type Millis, SECOND } from '../src/base/units.ts';
-import { type Prediction, restoreMillisAt } from '../src/model/kinds/prediction.ts';
+import { restoreMillisAt } from '../src/model/display/predictionText.ts';
+import type { Prediction } from '../src/model/kinds/prediction.ts';
 import { startWithoutPbm } from '../test/support/archive.ts';
 import { applyS3Storage, Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';

@@ -15,8 +15,9 @@ import {
 } from '../src/channel/index.ts';
 import { FEATURES } from '../src/protocol/features.ts';
 import type { MemberCommand } from '../src/protocol/goalConfig.ts';
-import { type MonitorQuery, SAMPLE_INTERVAL, SAMPLES_KEPT } from '../src/protocol/monitor.ts';
+import { type MonitorQuery, SAMPLES_KEPT } from '../src/protocol/monitor.ts';
 import { peaksOf } from '../src/protocol/peaks.ts';
+import { SAMPLE_INTERVAL } from '../src/protocol/sampleInterval.ts';
 import { systemClock } from '../src/server/core/clock.ts';
 import { noisySample } from '../test/support/history.ts';
 import {

@@ -9,6 +9,9 @@ if (!existsSync('node_modules/rolldown'))
     stdio: [0, 2, 2],
   });
 
+// Short commands need these packages, and Node would open and link their files one by one at each start.
+const BUNDLED = /^(commander|yaml|zod)$/;
+
 const { build } = await import('rolldown');
 rmSync('dist', { recursive: true, force: true });
 execFileSync(process.execPath, ['scripts/build-agent.mjs', 'dist/agent'], { stdio: [0, 2, 2] });
@@ -25,7 +28,7 @@ await build({
     mongos: 'simulator/src/process/mongos.ts',
   },
   platform: 'node',
-  external: (id) => !id.startsWith('.') && !isAbsolute(id),
+  external: (id) => !id.startsWith('.') && !isAbsolute(id) && !BUNDLED.test(id),
   // Two levels below the package root, like the source files that locate package files relative to themselves.
   output: { dir: 'dist/bin', format: 'esm', keepNames: true },
 });

@@ -353,6 +353,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
   cli: [
     ['packageFile.ts', "paths of the package's files"],
     ['core/version.ts', "the CLI's own version"],
+    ['core/connection/http.ts', 'one HTTP request'],
     ['core/io.ts', 'streams, clock and signals'],
     ['core/exit.ts', 'exit codes'],
     ['core/output.ts', 'terminal, tables and colours'],

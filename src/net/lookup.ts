@@ -48,7 +48,7 @@ export function lookupFailure(host: string, error: unknown): string | undefined 
     : undefined;
 }
 
-/** Explains a timeout of `fetch` that DNS has caused. `fetch` has no `lookup` option, so this looks the name up again. */
+/** Explains a timeout that DNS has caused for a connection without `sharedLookup`, by looking the name up again. */
 export function probeLookup(host: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const end = (error?: unknown): void => {

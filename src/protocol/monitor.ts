@@ -1,7 +1,6 @@
 /** Requests for samples, logs, query statistics and database names. Agents answer them on demand, so monitoring causes no report and no reconcile. */
 
 import { z } from 'zod';
-import { type Millis, SECOND } from '../base/units.ts';
 import { type CollationUse, collationUseSchema } from '../model/mongodb/collation.ts';
 import { loggedOutUser, logOutRequest, userList } from './access.ts';
 import { copySpace, swapRisk } from './copySpace.ts';
@@ -20,7 +19,6 @@ import { MAX_REVERT_EXAMPLES, revertExample } from './revert.ts';
 import { flag, list, number, type ObjectOf, text, union } from './schema.ts';
 import { drainFacts } from './shardRemoval.ts';
 
-export const SAMPLE_INTERVAL: Millis = 15 * SECOND;
 /** One hour. */
 export const SAMPLES_KEPT = 240;
 export const MAX_LOG_LINES = 1_000;

@@ -4,7 +4,8 @@
  * lists of metrics and the scale must not change.
  */
 import type { Millis } from '../base/units.ts';
-import { SAMPLE_INTERVAL, type Sample } from './monitor.ts';
+import type { Sample } from './monitor.ts';
+import { SAMPLE_INTERVAL } from './sampleInterval.ts';
 
 /** Agents without the feature `metricDetails` send only these. */
 export const BASIC_METRICS = [

@@ -15,7 +15,8 @@ import type { withNamespaces } from '../../src/agent/features/snapshotRestore/na
 import type { RecoveryContext } from '../../src/agent/jobs/context.ts';
 import { GIB } from '../../src/base/units.ts';
 import { namesIn } from '../../src/collections/liveCatalog.ts';
-import { NO_OMISSIONS, type Omissions } from '../../src/model/kinds/restoreOmissions.ts';
+import { NO_OMISSIONS } from '../../src/model/display/omissions.ts';
+import type { Omissions } from '../../src/model/kinds/restoreOmissions.ts';
 import { type CollectionJob, type TtlProgress, ttlProgress } from '../../src/protocol/recovery.ts';
 import { recordData } from '../../src/selftest/state.ts';
 import { ROOT, Source } from './migration/source.ts';

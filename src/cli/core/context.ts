@@ -1,4 +1,5 @@
 import { type BelayError, usage } from '../../base/error.ts';
+import { isNamed, KIND_NAMES } from '../../model/kinds/kindNames.ts';
 import { ApiClient, serverUrl } from './connection/client.ts';
 import { findToken, readProfile } from './connection/profile.ts';
 import type { Io } from './io.ts';
@@ -95,10 +96,10 @@ const SECRET: ApiKind = { kind: 'Secret', plural: 'secrets', namespaced: true };
 /** Accepts a kind, plural, singular or short name in any case. Throws `Usage` with a suggestion. */
 export async function kindOf(name: string): Promise<ApiKind> {
   if (/^secrets?$/i.test(name)) return SECRET;
-  const { explain, findKind, KINDS } = await import('../../model/index.ts');
-  const info = findKind(name);
+  const info = Object.values(KIND_NAMES).find((each) => isNamed(each, name));
   if (info !== undefined)
     return { kind: info.kind, plural: info.plural, namespaced: info.scope === 'namespace' };
+  const { explain, KINDS } = await import('../../model/index.ts');
   const explanation = explain(name.replaceAll('.', ' '));
   throw usage(
     explanation.kind === 'unknown' ? explanation.message : `unknown kind ${name}`,

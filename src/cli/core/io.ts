@@ -1,6 +1,6 @@
-import { Writable } from 'node:stream';
 import { setTimeout as after } from 'node:timers/promises';
 import { usage } from '../../base/error.ts';
+import type { Fetcher } from './connection/http.ts';
 
 /** The CLI's I/O. Tests replace it to run subcommands in process. */
 export interface Io {
@@ -28,7 +28,8 @@ export interface Io {
   /** Resolves early if the signal aborts. */
   readonly sleep: (millis: number, signal: AbortSignal) => Promise<void>;
   readonly now: () => number;
-  readonly fetch: typeof fetch;
+  /** Replaces the requests to the control plane. */
+  readonly fetch?: Fetcher | undefined;
 }
 
 /** A closed pipe, as in `belay … | head`, ends the process without an error. */
@@ -60,12 +61,12 @@ export function realIo(): Io {
     },
     sleep,
     now: () => Date.now(),
-    fetch: (...args) => fetch(...args),
   };
 }
 
 async function prompt(question: string, hidden = false): Promise<string> {
   const { createInterface } = await import('node:readline/promises');
+  const { Writable } = await import('node:stream');
   const output = hidden ? new Writable({ write: (_chunk, _encoding, done) => done() }) : process.stderr;
   const lines = createInterface({ input: process.stdin, output, terminal: true });
   if (hidden) process.stderr.write(`${question}: `);

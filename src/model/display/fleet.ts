@@ -1,7 +1,6 @@
 /** The health levels by which the fleet is sorted and filtered. */
 import type { MongoDB } from '../kinds/mongodb.ts';
-import { problemInfo } from '../kinds/problemTable.ts';
-import { warningText } from '../kinds/statusProblem.ts';
+import { problemInfo, warningText } from '../kinds/problemTable.ts';
 import { isUnhealthy, type Summary } from './summary.ts';
 
 /** Most urgent first. */

@@ -1,7 +1,7 @@
 /** Arranges a database's problems for its overview, so that each message and each remedy appears once. */
 import { opensIncident } from '../kinds/alertTypes.ts';
-import { problemInfo } from '../kinds/problemTable.ts';
-import { type StatusProblem, warningText } from '../kinds/statusProblem.ts';
+import { problemInfo, warningText } from '../kinds/problemTable.ts';
+import type { StatusProblem } from '../kinds/statusProblem.ts';
 import { type NextStep, needsAttention, nextSteps, summarize } from './summary.ts';
 
 export interface ListedProblem extends Partial<Pick<StatusProblem, 'code' | 'since'>> {

@@ -59,3 +59,10 @@ export function protectionOf(status: Partial<MongoDBStatus> = {}): Protection {
   const until = times.toSorted((a, b) => Date.parse(a) - Date.parse(b)).at(-1) ?? null;
   return { ...evidenceOf(status), until };
 }
+
+/** The text that follows the times of a restorable range. */
+export const rangeNote = ({
+  endReason,
+  cloneOnly,
+}: NonNullable<MongoDBStatus['backup']>['restorable'][number]): string =>
+  `${cloneOnly ? ', only as a clone' : ''}${endReason ? `; then ${endReason}` : ''}`;

@@ -1,7 +1,7 @@
 /** The wording of a rehearsal, which the API, the CLI and the console share. */
 import { formatBytes, formatCount, formatDuration, SECOND } from '../../base/units.ts';
 import type { MeasuredIndex, RehearsalSpec, RehearsalStatus } from '../kinds/rehearsal.ts';
-import { FINDING_TEXT, type Finding, type Measurement, UNCOMPARED_TEXT } from '../kinds/rehearsalReport.ts';
+import type { Finding, FindingKind, Measurement, UncomparedReason } from '../kinds/rehearsalReport.ts';
 
 type Status = Partial<RehearsalStatus> | null | undefined;
 
@@ -106,3 +106,26 @@ export const withQuotedFields = (key: string): string =>
   key.replace(/"(?:[^"\\]|\\.)*"|([\w.$*]+)(?=\s*:)/g, (whole, field) =>
     field === undefined ? whole : `"${field}"`,
   );
+
+export const FINDING_TEXT: Readonly<Record<FindingKind, string>> = {
+  NewError: 'fails after the change',
+  ResultChanged: 'has a different result',
+  MoreWork: 'examines at least twice as much',
+  NewSort: 'sorts in memory after the change',
+  UnspecifiedOrder: 'picks or orders documents differently, where the query leaves that open',
+  ErrorGone: 'no longer fails',
+  LessWork: 'examines at most half as much',
+};
+
+export const UNCOMPARED_TEXT: Readonly<Record<UncomparedReason, string>> = {
+  Truncated: 'the command is too large to sample',
+  NotReplayable: 'it depends on the live server, or cannot run in a transaction',
+  FailsBefore: 'it fails with and without the change',
+  Nondeterministic: 'its result varies between runs, so it was not compared',
+  TooLarge: 'its result or its write is too large',
+  TimeLimit: 'it did not finish in time',
+  WorkNotCounted:
+    'MongoDB does not count what it examines, as for $graphLookup, so only results were compared',
+  NoMatch: 'it matches nothing in the copy, where later writes can have changed or deleted its documents',
+  KeyTaken: 'another document in the copy has its unique key, so it fails if both exist at the same time',
+};

@@ -3,8 +3,9 @@ import { belay } from '../../base/commandLine.ts';
 import { formatCount } from '../../base/units.ts';
 import type { BlockStatus } from '../kinds/health.ts';
 import type { MongoDBStatus } from '../kinds/mongodbStatus.ts';
-import { type StatusProblem, warningText } from '../kinds/statusProblem.ts';
-import type { Condition } from '../schema/meta.ts';
+import { warningText } from '../kinds/problemTable.ts';
+import type { StatusProblem } from '../kinds/statusProblem.ts';
+import type { Condition } from '../schema/envelope.ts';
 
 /** The labels and their severity. A label is a health state, Blocked, Migrating, or else the phase. */
 export const SEVERITIES = {

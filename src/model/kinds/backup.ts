@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import {
   type DeepReadonly,
   durationWithin,
@@ -6,7 +7,6 @@ import {
   objectReference,
   timestampText,
 } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 import { oplogRangeFields } from './backupStorage.ts';
 import { continuesSchema } from './continuation.ts';
 import { databaseSettingsSchema } from './databaseSettings.ts';

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import {
   checkedText,
   type DeepReadonly,
@@ -7,7 +8,6 @@ import {
   someText,
   timestampText,
 } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 import { continuesSchema } from './continuation.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { storageUsageSchema } from './storageUsage.ts';

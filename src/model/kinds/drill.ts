@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { hash } from '../../base/rng.ts';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import {
   bytesText,
   checkedText,
@@ -10,7 +11,6 @@ import {
   timestampText,
   wholeNumber,
 } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 import { isMap } from '../schema/paths.ts';
 import { oplogFileSchema } from './oplogFile.ts';
 import { replaySchema } from './replay.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import { type DeepReadonly, timestampText } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 
 const eventSpec = z.strictObject({
   regarding: z

@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import { checkedText, type DeepReadonly, timestampText, wholeNumber } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 import { advertisedHostProblem } from '../schema/network.ts';
 
 const hostSpec = z.strictObject({

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { DAY, SECOND } from '../../base/units.ts';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import {
   type DeepReadonly,
   durationText,
@@ -10,7 +11,6 @@ import {
   timestampText,
   wholeNumber,
 } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 
 /** How much unavailability a task may cause (C2). */
 export const AVAILABILITY_MODES = ['strong', 'weak', 'force', 'smart'] as const;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { DEFAULT_SERIES } from '../mongodb/series.ts';
+import { envelope } from '../schema/envelope.ts';
 import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../schema/fields.ts';
-import { envelope } from '../schema/meta.ts';
 import { acceptLossField } from './acceptLoss.ts';
 import { adoptionSchema, replicaSetNameSchema } from './adoption.ts';
 import { dataSourceFieldSchema } from './dataSource.ts';
@@ -20,7 +20,7 @@ import { securitySchema } from './security.ts';
 import { MAX_SHARDS } from './shards.ts';
 import { replicaSetSettingsSchema, sitesSchema } from './sites.ts';
 import { timingSchema } from './timing.ts';
-import { watchSchema } from './watch.ts';
+import { watchSchema } from './watchSchema.ts';
 
 export const DEFAULT_VOLUME_SIZE = '10Gi';
 

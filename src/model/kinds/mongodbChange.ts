@@ -1,6 +1,7 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { resolveVersion } from '../mongodb/catalog.ts';
+import { isPatchOf } from '../mongodb/patchVersions.ts';
 import { compareVersions, seriesOf, upgradePath, upgradeStep } from '../mongodb/series.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../schema/paths.ts';
 import type { Warning } from '../schema/problems.ts';
@@ -12,7 +13,6 @@ import { kubernetesChangeProblems } from './kubernetes.ts';
 import { migrationChange } from './migration.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
 import { checkOptionChanges } from './mongodbOptions.ts';
-import { isPatchOf } from './patches.ts';
 import {
   allowsShardRemoval,
   inherited,

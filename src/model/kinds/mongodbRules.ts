@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
 import { resolveVersion } from '../mongodb/catalog.ts';
 import { keyPath, managedKeyProblems, routerlessKeys, unclearKeyProblems } from '../mongodb/managedKeys.ts';
-import { envelope } from '../schema/meta.ts';
+import { envelope } from '../schema/envelope.ts';
 import { hasHostBits, isDnsLabel, isDnsName, isWholeInternet } from '../schema/network.ts';
 import {
   booleanAt,

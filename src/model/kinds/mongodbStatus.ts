@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import { commonStatus } from '../schema/envelope.ts';
 import { type DeepReadonly, timestampText } from '../schema/fields.ts';
-import { commonStatus } from '../schema/meta.ts';
 import { adoptionStatusSchema } from './adoption.ts';
 import { drillSummarySchema } from './drill.ts';
 import { blockSchema, healthSchema, lockSchema } from './health.ts';

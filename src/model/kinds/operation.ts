@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import {
   type DeepReadonly,
   durationWithin,
@@ -8,8 +9,8 @@ import {
   someText,
   timestampText,
 } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 import { cutoverFields } from './migration.ts';
+import { OPERATION_STATES } from './operationStates.ts';
 import { MAX_NAMESPACES } from './restoreNames.ts';
 
 const target = {
@@ -206,20 +207,6 @@ export const cancelSchema = z
     path: ['operation'],
     error: 'is required unless backup is set, and not allowed with it',
   });
-
-/** How an operation stands. */
-export const OPERATION_STATES = [
-  'Waiting',
-  'Running',
-  'Succeeded',
-  'Failed',
-  'Cancelled',
-  'Superseded',
-] as const;
-
-/** Whether an operation is over, by how it stands. */
-export const isOperationOver = (state: unknown): boolean =>
-  state === 'Succeeded' || state === 'Failed' || state === 'Cancelled' || state === 'Superseded';
 
 const operationStatus = z.strictObject({
   ...commonStatus,

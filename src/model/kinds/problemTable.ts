@@ -433,3 +433,7 @@ export const problemInfo = (code: string): ProblemInfo | undefined => PROBLEMS[c
 /** The first code that has this reason in this part of the status. */
 export const codeFor = (source: ProblemSource, reason: string): ProblemCode | undefined =>
   PROBLEM_CODES.find((code) => PROBLEMS[code].source === source && PROBLEMS[code].reason === reason);
+
+/** A problem as `status.warnings` shows it. */
+export const warningText = ({ code, message }: { readonly code: string; readonly message: string }): string =>
+  `${problemInfo(code)?.prefix ?? ''}${message}`;

@@ -3,7 +3,7 @@ import type { Problem } from '../../base/error.ts';
 import { type Rehearsal, rehearsalSchema } from './rehearsal.ts';
 // A module can be augmented only if it is part of the program.
 import '../../base/objectTypes.ts';
-import { envelope } from '../schema/meta.ts';
+import { envelope } from '../schema/envelope.ts';
 import type { Loose } from '../schema/paths.ts';
 import type { Warning } from '../schema/problems.ts';
 import { type Backup, backupObjectSchema } from './backup.ts';
@@ -12,6 +12,7 @@ import { type BackupStorage, backupStorageSchema } from './backupStorage.ts';
 import { type RestoreDrill, restoreDrillSchema } from './drill.ts';
 import { type BelayEvent, eventSchema } from './event.ts';
 import { type Host, hostSchema } from './host.ts';
+import { isNamed, KIND_NAMES, type KindName } from './kindNames.ts';
 import { type MaintenanceTask, maintenanceTaskSchema, type Topology, topologySchema } from './maintenance.ts';
 import { anyMongodbSpecSchema, type MongoDB, mongodbSchema } from './mongodb.ts';
 import { changeProblems as mongodbChanges } from './mongodbChange.ts';
@@ -32,13 +33,7 @@ export interface Findings {
 }
 
 /** A kind of object: names, schema and rules. The one table behind REST paths, CLI arguments and documents. */
-export interface KindInfo {
-  readonly kind: string;
-  readonly plural: string;
-  readonly singular: string;
-  readonly shortNames: readonly string[];
-  /** Cluster-wide kinds are kept in the default namespace and unique by name alone. */
-  readonly scope: 'namespace' | 'cluster';
+export interface KindInfo extends KindName {
   /** Written by the server only; documents of this kind are refused by apply. */
   readonly readOnly: boolean;
   readonly description: string;
@@ -61,11 +56,7 @@ export interface KindInfo {
 /** All kinds, the important ones first. */
 export const KINDS: readonly KindInfo[] = [
   {
-    kind: 'MongoDB',
-    plural: 'mongodb',
-    singular: 'mongodb',
-    shortNames: ['mdb'],
-    scope: 'namespace',
+    ...KIND_NAMES.MongoDB,
     readOnly: false,
     description: 'A database: standalone, replica set or sharded cluster.',
     schema: mongodbSchema,
@@ -76,11 +67,7 @@ export const KINDS: readonly KindInfo[] = [
     explainUnknown: explainMongodbField,
   },
   {
-    kind: 'MongoDBUser',
-    plural: 'mongodbusers',
-    singular: 'mongodbuser',
-    shortNames: ['mdbu'],
-    scope: 'namespace',
+    ...KIND_NAMES.MongoDBUser,
     readOnly: false,
     description: 'A database user.',
     schema: mongodbUserSchema,
@@ -88,22 +75,14 @@ export const KINDS: readonly KindInfo[] = [
     changes: userChanges,
   },
   {
-    kind: 'BackupStorage',
-    plural: 'backupstorages',
-    singular: 'backupstorage',
-    shortNames: ['bs'],
-    scope: 'namespace',
+    ...KIND_NAMES.BackupStorage,
     readOnly: false,
     description: 'A storage location for backups.',
     schema: backupStorageSchema,
     rules: backupStorageRules,
   },
   {
-    kind: 'Backup',
-    plural: 'backups',
-    singular: 'backup',
-    shortNames: ['bak'],
-    scope: 'namespace',
+    ...KIND_NAMES.Backup,
     readOnly: false,
     description: 'A backup of a database.',
     schema: backupObjectSchema,
@@ -111,11 +90,7 @@ export const KINDS: readonly KindInfo[] = [
     changes: fixedSpec,
   },
   {
-    kind: 'Restore',
-    plural: 'restores',
-    singular: 'restore',
-    shortNames: [],
-    scope: 'namespace',
+    ...KIND_NAMES.Restore,
     readOnly: false,
     description: 'A request to restore a database from a backup, replacing its data.',
     schema: restoreSchema,
@@ -123,33 +98,21 @@ export const KINDS: readonly KindInfo[] = [
     changes: fixedSpec,
   },
   {
-    kind: 'RestoreDrill',
-    plural: 'restoredrills',
-    singular: 'restoredrill',
-    shortNames: ['drill', 'drills'],
-    scope: 'namespace',
+    ...KIND_NAMES.RestoreDrill,
     readOnly: false,
     description: 'A test restore of a backup into a scratch database.',
     schema: restoreDrillSchema,
     changes: fixedSpec,
   },
   {
-    kind: 'Rehearsal',
-    plural: 'rehearsals',
-    singular: 'rehearsal',
-    shortNames: [],
-    scope: 'namespace',
+    ...KIND_NAMES.Rehearsal,
     readOnly: false,
     description: 'A test of an upgrade or an index change on a copy of a database, with sampled commands.',
     schema: rehearsalSchema,
     changes: fixedSpec,
   },
   {
-    kind: 'MaintenanceTask',
-    plural: 'maintenancetasks',
-    singular: 'maintenancetask',
-    shortNames: ['task', 'tasks', 'mt'],
-    scope: 'cluster',
+    ...KIND_NAMES.MaintenanceTask,
     readOnly: false,
     description: 'A request to take hosts, nodes or disks out of service temporarily.',
     schema: maintenanceTaskSchema,
@@ -157,43 +120,27 @@ export const KINDS: readonly KindInfo[] = [
     changes: fixedSpec,
   },
   {
-    kind: 'Topology',
-    plural: 'topologies',
-    singular: 'topology',
-    shortNames: ['topo'],
-    scope: 'cluster',
+    ...KIND_NAMES.Topology,
     readOnly: false,
     description: 'An external cluster whose maintenance Belay coordinates.',
     schema: topologySchema,
     rules: topologyRules,
   },
   {
-    kind: 'Host',
-    plural: 'hosts',
-    singular: 'host',
-    shortNames: [],
-    scope: 'cluster',
+    ...KIND_NAMES.Host,
     readOnly: false,
     description: 'A machine that runs an agent.',
     schema: hostSchema,
     rules: hostRules,
   },
   {
-    kind: 'Operation',
-    plural: 'operations',
-    singular: 'operation',
-    shortNames: ['op', 'ops'],
-    scope: 'namespace',
+    ...KIND_NAMES.Operation,
     readOnly: true,
     description: 'A requested operation, such as a restart, and its progress.',
     schema: operationSchema,
   },
   {
-    kind: 'Event',
-    plural: 'events',
-    singular: 'event',
-    shortNames: ['ev'],
-    scope: 'namespace',
+    ...KIND_NAMES.Event,
     readOnly: true,
     description: 'A record of a change or problem in another object.',
     schema: eventSchema,
@@ -224,14 +171,4 @@ declare module '../../base/objectTypes.ts' {
 /** MongoDB with all fields of all types, for places that cannot have alternatives (CRDs). */
 export const flatMongodbSchema = envelope('MongoDB', anyMongodbSpecSchema, mongodbSchema.shape.status);
 
-/** The kind a person means: kind, plural, singular or short name, in any case. */
-export function findKind(name: string): KindInfo | undefined {
-  const wanted = name.toLowerCase();
-  return KINDS.find(
-    (info) =>
-      info.kind.toLowerCase() === wanted ||
-      info.plural === wanted ||
-      info.singular === wanted ||
-      info.shortNames.includes(wanted),
-  );
-}
+export const findKind = (name: string): KindInfo | undefined => KINDS.find((info) => isNamed(info, name));

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { resolveVersion } from '../mongodb/catalog.ts';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import {
   checkedText,
   type DeepReadonly,
@@ -9,7 +10,6 @@ import {
   timestampText,
   wholeNumber,
 } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 import { isMap, type Loose } from '../schema/paths.ts';
 import { applicationCollection } from './drill.ts';
 import { rehearsalReport } from './rehearsalReport.ts';

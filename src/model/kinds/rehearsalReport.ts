@@ -24,16 +24,6 @@ export const FINDING_KINDS = [
 ] as const;
 export type FindingKind = (typeof FINDING_KINDS)[number];
 
-export const FINDING_TEXT: Readonly<Record<FindingKind, string>> = {
-  NewError: 'fails after the change',
-  ResultChanged: 'has a different result',
-  MoreWork: 'examines at least twice as much',
-  NewSort: 'sorts in memory after the change',
-  UnspecifiedOrder: 'picks or orders documents differently, where the query leaves that open',
-  ErrorGone: 'no longer fails',
-  LessWork: 'examines at most half as much',
-};
-
 export const UNCOMPARED_REASONS = [
   'Truncated',
   'NotReplayable',
@@ -46,19 +36,6 @@ export const UNCOMPARED_REASONS = [
   'KeyTaken',
 ] as const;
 export type UncomparedReason = (typeof UNCOMPARED_REASONS)[number];
-
-export const UNCOMPARED_TEXT: Readonly<Record<UncomparedReason, string>> = {
-  Truncated: 'the command is too large to sample',
-  NotReplayable: 'it depends on the live server, or cannot run in a transaction',
-  FailsBefore: 'it fails with and without the change',
-  Nondeterministic: 'its result varies between runs, so it was not compared',
-  TooLarge: 'its result or its write is too large',
-  TimeLimit: 'it did not finish in time',
-  WorkNotCounted:
-    'MongoDB does not count what it examines, as for $graphLookup, so only results were compared',
-  NoMatch: 'it matches nothing in the copy, where later writes can have changed or deleted its documents',
-  KeyTaken: 'another document in the copy has its unique key, so it fails if both exist at the same time',
-};
 
 const measurement = z.object({
   documents: count('Documents returned, or matched by a write.').optional(),

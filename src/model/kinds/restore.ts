@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import {
   type DeepReadonly,
   durationWithin,
@@ -7,7 +8,6 @@ import {
   someText,
   timestampText,
 } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 import { acceptLossField } from './acceptLoss.ts';
 import { fallbackField, oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
 import { oplogFileSchema } from './oplogFile.ts';

@@ -1,9 +1,8 @@
 /** What a restore of collections has left out: TTLs, users and roles, and other differences from the source. */
 import { z } from 'zod';
+import { OMISSIONS_COLLECTION } from '../display/omissions.ts';
 import type { DeepReadonly } from '../schema/fields.ts';
 
-/** This collection in `admin` has every omitted TTL, and each other list that is too long for a status. */
-export const OMISSIONS_COLLECTION = 'belayOmissions';
 /** The longest list in an agent's report and in a status. */
 export const MAX_LISTED_OMISSIONS = 200;
 
@@ -46,17 +45,3 @@ export const omissionsSchema = z.strictObject({
 });
 export type Omissions = DeepReadonly<z.output<typeof omissionsSchema>>;
 export type OmissionLists = Omit<Omissions, 'totals'>;
-
-export const NO_OMISSIONS: Omissions = {
-  ttls: [],
-  missingUsers: [],
-  restoredUsers: [],
-  notes: [],
-  totals: { ttls: 0, missingUsers: 0, restoredUsers: 0, notes: 0 },
-};
-
-export const ttlText = ({ namespace, index, expireAfterSeconds }: OmittedTtl): string =>
-  `${namespace}${index === undefined ? '' : ` index ${index}`} with expireAfterSeconds ${expireAfterSeconds}`;
-
-export const accountText = ({ kind, name, obstacle }: ListedAccount): string =>
-  `${kind} ${name}${obstacle === undefined ? '' : ` (${obstacle})`}`;

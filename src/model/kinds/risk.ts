@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { attempt } from '../../base/attempt.ts';
 import type { DeepReadonly } from '../schema/fields.ts';
-import { warningText } from './statusProblem.ts';
+import { warningText } from './problemTable.ts';
 
 /** On a MongoDB in the control plane: the risks that its operator last reported, as JSON. */
 export const RISKS_ANNOTATION = 'belay.dev/risks';

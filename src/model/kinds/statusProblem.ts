@@ -117,7 +117,3 @@ export const problemsIn = (
 
 export const messagesOf = (problems: readonly StatusProblem[]): string =>
   [...new Set(problems.map(({ message }) => message))].join('; ');
-
-/** A problem as `status.warnings` shows it. */
-export const warningText = ({ code, message }: Pick<StatusProblem, 'code' | 'message'>): string =>
-  `${problemInfo(code)?.prefix ?? ''}${message}`;

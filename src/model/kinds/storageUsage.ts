@@ -1,7 +1,7 @@
 /** The size of the backups on a storage, and how fast it changes. */
 
 import { z } from 'zod';
-import { type Bytes, DAY, formatBytes, type Millis } from '../../base/units.ts';
+import { type Bytes, DAY, type Millis } from '../../base/units.ts';
 import { type DeepReadonly, timestampText } from '../schema/fields.ts';
 
 /** The number of daily samples. A week evens out the weekend and the deletion of old snapshots. */
@@ -36,8 +36,3 @@ export function nextUsage(before: StorageUsage | undefined, bytes: Bytes, now: M
   const growth = oldest && { dailyGrowthBytes: Math.round(((bytes - oldest.bytes) * DAY) / age(oldest)) };
   return { bytes, ...growth, samples };
 }
-
-export const usageText = ({ bytes, dailyGrowthBytes: growth }: StorageUsage): string =>
-  growth === undefined
-    ? formatBytes(bytes)
-    : `${formatBytes(bytes)}, ${growth < 0 ? 'shrinking' : 'growing'} by ${formatBytes(Math.abs(growth))} a day`;

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { commonStatus, envelope } from '../schema/envelope.ts';
 import {
   type DeepReadonly,
   nameText,
@@ -7,7 +8,6 @@ import {
   someText,
   timestampText,
 } from '../schema/fields.ts';
-import { commonStatus, envelope } from '../schema/meta.ts';
 import { restrictionsSchema } from './role.ts';
 
 /** Database of users whose identity is kept outside, such as X.509 subjects. */

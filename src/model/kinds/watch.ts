@@ -1,28 +1,11 @@
-/** A replica set that Belay only observes. */
-import { z } from 'zod';
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { nameText } from '../schema/fields.ts';
 import { DEFAULT_NAMESPACE } from '../schema/meta.ts';
 import { isMap, type Loose, mapAt, textAt, valueAt } from '../schema/paths.ts';
 
 /** The keys of the Secret that `spec.watch.secretRef` names. */
 export const WATCH_KEYS = { uri: 'connectionString', caPem: 'ca.crt', clientPem: 'client.pem' } as const;
-
-export const watchSchema = z.strictObject({
-  secretRef: z
-    .strictObject({ name: nameText('orders-watch').describe('Name of the secret.') })
-    .describe(
-      'Secret with the key connectionString, for a user with the role clusterMonitor. Optional keys: ca.crt, and client.pem with a client key and certificate.',
-    ),
-  hosts: z
-    .record(z.string(), nameText('db1'))
-    .optional()
-    .describe(
-      "Host names for maintenance locks, by a member's hostname or host:port. Defaults to the Host with that address, or else the hostname.",
-    ),
-});
 
 export const isWatched = (database: { readonly spec?: unknown } | null | undefined): boolean =>
   isMap(mapAt(database, 'spec')['watch']);

@@ -1,7 +1,7 @@
 /** How the risks of a MongoDB show in its status. */
 import { formatCount, formatMoment, type Millis } from '../../base/units.ts';
+import { warningText } from '../../model/kinds/problemTable.ts';
 import { RISK_CODES, type Risk, type RiskCode } from '../../model/kinds/risk.ts';
-import { warningText } from '../../model/kinds/statusProblem.ts';
 import { kubectl } from '../../model/remedies/kubectl.ts';
 import type { Loose } from '../../model/schema/paths.ts';
 import { EVENT_MESSAGE_LIMIT } from './health.ts';

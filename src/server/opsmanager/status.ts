@@ -15,7 +15,7 @@ import {
 } from '../../model/display/summary.ts';
 import type { Health } from '../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
-import { patchedVersion } from '../../model/kinds/patches.ts';
+import { patchedVersion } from '../../model/mongodb/patchVersions.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { knownStatus } from '../../mongodb/plan/status/status.ts';

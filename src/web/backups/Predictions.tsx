@@ -7,7 +7,7 @@ import {
   restoreText,
   savingText,
   snapshotText,
-} from '../../model/kinds/prediction.ts';
+} from '../../model/display/predictionText.ts';
 import type { DatabaseProps } from '../database/rights.ts';
 import { Ago, Card } from '../ui/parts.tsx';
 

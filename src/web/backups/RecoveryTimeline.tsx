@@ -3,9 +3,8 @@
 import { type ReactNode, useState } from 'react';
 import type { WriteRow } from '../../api/oplogSearch.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { protectionOf } from '../../model/display/protection.ts';
+import { protectionOf, rangeNote } from '../../model/display/protection.ts';
 import { millisOf } from '../../model/schema/quantity.ts';
-import { rangeNote } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { RestoreDrill } from '../api/types.ts';
 import type { DatabaseProps } from '../database/rights.ts';
 import { utc } from '../ui/format.ts';

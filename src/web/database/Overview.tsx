@@ -1,11 +1,11 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { formatBytes, formatDuration } from '../../base/units.ts';
+import { restoreText } from '../../model/display/predictionText.ts';
 import { problemOverview } from '../../model/display/problems.ts';
 import { protectionOf } from '../../model/display/protection.ts';
 import { isHostNote, isProblem, summarize } from '../../model/display/summary.ts';
 import type { Condition } from '../../model/index.ts';
-import { restoreText } from '../../model/kinds/prediction.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { Adoption } from '../adopt/Adoption.tsx';
 import { useGet } from '../api/client.ts';

@@ -4,16 +4,18 @@ import { belay } from '../../base/commandLine.ts';
 import { formatCount, formatDuration, formatLimit, HOUR, SECOND } from '../../base/units.ts';
 import {
   DEFAULT_UNUSED_SECONDS,
-  estimateText,
   type MemberOp,
   type MissingMember,
+  type SlowQuery,
+} from '../../protocol/queries.ts';
+import {
+  estimateText,
   planHistory,
   planText,
   progressText,
-  type SlowQuery,
   stateOf,
   suggestedChanges,
-} from '../../protocol/queries.ts';
+} from '../../protocol/queryText.ts';
 import { at, call, useGet } from '../api/client.ts';
 import { Verify } from '../rehearsals/RehearsalForm.tsx';
 import { FormDialog } from '../ui/FormDialog.tsx';

@@ -6,9 +6,10 @@ import {
   measurementText,
   outcomeOf,
   rehearsalFacts,
+  UNCOMPARED_TEXT,
 } from '../../model/display/rehearsalText.ts';
 import { isRehearsalOpen } from '../../model/kinds/rehearsal.ts';
-import { type RehearsalReport, UNCOMPARED_TEXT } from '../../model/kinds/rehearsalReport.ts';
+import type { RehearsalReport } from '../../model/kinds/rehearsalReport.ts';
 import { useAction } from '../api/action.ts';
 import { at, call, deleteObject, useRelated } from '../api/client.ts';
 import type { Rehearsal } from '../api/types.ts';

@@ -54,7 +54,7 @@ export function scriptedIo(options: RunOptions = {}, output = { out: '', err: ''
     interruptedAgain: () => options.insist ?? never,
     sleep: options.sleep ?? sleep,
     now: options.now ?? (() => Date.now()),
-    fetch: options.fetch ?? ((...given) => fetch(...given)),
+    fetch: options.fetch,
   };
 }
 

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../../../test/support/engine/clock.ts';
 import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts';
-import { SAMPLE_INTERVAL } from '../../../protocol/monitor.ts';
+import { SAMPLE_INTERVAL } from '../../../protocol/sampleInterval.ts';
 import { DatabaseSizes } from './databaseSizes.ts';
 
 const TENANTS = Array.from({ length: 5000 }, (_, n) => ({ name: `tenant${n}`, bytes: n }));

@@ -2,7 +2,7 @@ import type { MongoClient } from 'mongodb';
 import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../../../test/support/engine/clock.ts';
 import { HOUR, MINUTE } from '../../../base/units.ts';
-import { SAMPLE_INTERVAL } from '../../../protocol/monitor.ts';
+import { SAMPLE_INTERVAL } from '../../../protocol/sampleInterval.ts';
 import { Sampler } from './sampler.ts';
 
 test('keeps one hour, with gaps for a restart and a hung server', async () => {

@@ -17,12 +17,12 @@ import type { DatabaseFacts, MemberFacts } from '../../../protocol/facts.ts';
 import {
   type DatabaseSize,
   type MemberStatistics,
-  SAMPLE_INTERVAL,
   SAMPLES_KEPT,
   type Sample,
   type SizeMeasurement,
 } from '../../../protocol/monitor.ts';
 import { type Grid, type Peaks, peaksOf } from '../../../protocol/peaks.ts';
+import { SAMPLE_INTERVAL } from '../../../protocol/sampleInterval.ts';
 import { bounded } from '../../../system/clock.ts';
 import type { Observer } from '../../core/database/observer.ts';
 import type { Space } from '../../core/host/space.ts';

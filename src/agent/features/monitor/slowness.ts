@@ -1,7 +1,7 @@
 /** Finds lasting slowness and its causes in a member's samples. It counts samples, so wrong clocks do not matter. Pure. */
 import { definedFields } from '../../../base/records.ts';
 import { type Bytes, DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { SAMPLE_INTERVAL } from '../../../protocol/monitor.ts';
+import { SAMPLE_INTERVAL } from '../../../protocol/sampleInterval.ts';
 import type { SlownessFacts } from '../../../protocol/writes.ts';
 
 /** What one sample says. Null is unknown. */

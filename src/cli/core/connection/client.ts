@@ -1,4 +1,4 @@
-import { EventSourceParserStream } from 'eventsource-parser/stream';
+import type { EventSourceMessage } from 'eventsource-parser';
 import { type Client, client, type Rest, urlOf } from '../../../api/client.ts';
 import type { Readiness } from '../../../api/health.ts';
 import type { ApiList, ApiObject } from '../../../api/objects.ts';
@@ -7,11 +7,10 @@ import type { Plurals } from '../../../api/resources.ts';
 import { backoff } from '../../../base/backoff.ts';
 import { BelayError, hasCode, usage } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
-import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
-import { isOutsideDates } from '../../../channel/serverIdentity.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
 import type { BelayObject } from '../../../model/index.ts';
-import { lookupFailure, probeLookup } from '../../../net/lookup.ts';
 import { sleep } from '../io.ts';
+import { type Fetcher, type HttpResponse, REQUEST_TIMEOUT, sendRequest, textOf } from './http.ts';
 
 export const hasKind = <Kind extends BelayObject['kind']>(
   object: ApiObject,
@@ -35,8 +34,6 @@ interface RequestOptions {
 }
 type Query = Readonly<Record<string, string | undefined>>;
 
-/** The timeout of requests other than watches. */
-const REQUEST_TIMEOUT: Millis = 60 * SECOND;
 /** An established watch fails after this many consecutive failed connections. Two minutes outlast a restart. */
 const MAX_RECONNECTS = 64;
 /** After this many, a timeout is reported as the connection's error, which has another exit code. */
@@ -46,7 +43,7 @@ const RECONNECT_AFTER: Millis = 100;
 const RECONNECT_LIMIT: Millis = 2 * SECOND;
 
 export interface ClientOptions {
-  readonly fetcher?: typeof fetch;
+  readonly fetcher?: Fetcher | undefined;
   readonly sleep?: typeof sleep;
   /** A CA to trust in addition to the system's. */
   readonly caFile?: string | undefined;
@@ -56,7 +53,7 @@ export interface ClientOptions {
 export class ApiClient {
   readonly url: string;
   readonly #token: () => Secret<string> | null;
-  readonly #fetch: () => Promise<typeof fetch>;
+  readonly #fetch: () => Promise<Fetcher>;
   readonly #sleep: typeof sleep;
 
   constructor(
@@ -66,8 +63,8 @@ export class ApiClient {
   ) {
     this.url = serverUrl(url);
     this.#token = typeof token === 'function' ? token : () => token;
-    const { caFile, fetcher = fetch } = options;
-    let trusting: typeof fetch | undefined;
+    const { caFile, fetcher = sendRequest } = options;
+    let trusting: Fetcher | undefined;
     this.#fetch = async () => {
       if (caFile !== undefined) trusting ??= (await import('./trust.ts')).fetchTrusting(caFile);
       return trusting ?? fetcher;
@@ -91,9 +88,7 @@ export class ApiClient {
   protected async json(method: string, path: string, options: RequestOptions): Promise<unknown> {
     const signal = options.signal ?? AbortSignal.timeout(REQUEST_TIMEOUT);
     const response = await this.#send(method, path, { ...options, signal });
-    const text = await response.text().catch((cause: unknown) => {
-      throw unreachable(this.url, cause);
-    });
+    const text = await textOf(response).catch((cause: unknown) => failWith(this.url, cause));
     if (text === '') return undefined;
     try {
       return JSON.parse(text);
@@ -123,10 +118,7 @@ export class ApiClient {
         const response = await this.#send('GET', url, { signal });
         established = true;
         failures = 0;
-        const events = response.body
-          ?.pipeThrough(new TextDecoderStream())
-          .pipeThrough(new EventSourceParserStream());
-        for await (const { event: type, id, data: json } of events ?? []) {
+        for await (const { event: type, id, data: json } of eventsOf(response)) {
           if (type === undefined) continue;
           const data: unknown = JSON.parse(json);
           if (type === 'ERROR') throw errorOf(data, 200);
@@ -157,7 +149,7 @@ export class ApiClient {
     if (failures > UNREACHABLE_AFTER && signal.reason?.name === 'TimeoutError') throw lastError;
   }
 
-  async #send(method: string, path: string, options: RequestOptions): Promise<Response> {
+  async #send(method: string, path: string, options: RequestOptions): Promise<HttpResponse> {
     const send = await this.#fetch();
     const url = new URL(this.url + path);
     const token = this.#token();
@@ -165,20 +157,32 @@ export class ApiClient {
     if (token !== null) headers['authorization'] = `Bearer ${token.reveal()}`;
     if (options.body !== undefined)
       headers['content-type'] = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
-    let response: Response;
-    try {
-      response = await send(url, {
-        method,
-        headers,
-        redirect: 'error',
-        ...(options.body === undefined ? {} : { body: JSON.stringify(options.body) }),
-        ...(options.signal ? { signal: options.signal } : {}),
-      });
-    } catch (cause) {
-      throw (await unresolved(this.url, cause)) ?? unreachable(this.url, cause);
-    }
-    if (!response.ok && response.status !== options.accepts) throw await problemOf(response, this.url);
+    const response = await send(url, {
+      method,
+      headers,
+      ...(options.body === undefined ? {} : { body: JSON.stringify(options.body) }),
+      ...(options.signal ? { signal: options.signal } : {}),
+    }).catch((cause: unknown) => failWith(this.url, cause));
+    if (response.status >= 300 && response.status !== options.accepts)
+      throw await problemOf(response, this.url);
     return response;
+  }
+}
+
+async function failWith(url: string, cause: unknown): Promise<never> {
+  throw await (await import('./unreachable.ts')).noResponse(url, cause);
+}
+
+/** The server-sent events of a watch. */
+async function* eventsOf({ body }: HttpResponse): AsyncGenerator<EventSourceMessage> {
+  const events: EventSourceMessage[] = [];
+  const parser = (await import('eventsource-parser')).createParser({
+    onEvent: (event) => events.push(event),
+  });
+  const decoder = new TextDecoder();
+  for await (const chunk of body ?? []) {
+    parser.feed(decoder.decode(chunk, { stream: true }));
+    yield* events.splice(0);
   }
 }
 
@@ -194,59 +198,8 @@ export function serverUrl(text: string): string {
   );
 }
 
-/** Node's error codes for an untrusted certificate. */
-const UNTRUSTED = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ALTNAME/;
-
-/** The error for a request that has failed at the lookup of the control plane's name; otherwise undefined. */
-async function unresolved(url: string, failure: unknown): Promise<BelayError | undefined> {
-  const { hostname } = new URL(url);
-  const { cause } = (failure ?? {}) as { readonly cause?: NodeJS.ErrnoException };
-  const reason =
-    cause?.code === 'UND_ERR_CONNECT_TIMEOUT' ? await probeLookup(hostname) : lookupFailure(hostname, cause);
-  if (reason === undefined) return undefined;
-  return new BelayError('ServerUnreachable', `no response from ${url}: ${reason}`, {
-    fix: "correct the name in --server URL or BELAY_SERVER, or repair this machine's DNS",
-    cause: failure,
-  });
-}
-
-function unreachable(url: string, failure: unknown): BelayError {
-  const cause = (failure as { cause?: { code?: string; message?: string; errors?: { message: string }[] } })
-    .cause;
-  if (failure instanceof Error && failure.name === 'TimeoutError') {
-    return new BelayError(
-      'ServerUnreachable',
-      `no response from ${url} within ${REQUEST_TIMEOUT / SECOND} s`,
-      {
-        fix: "check the control plane's log; it may be overloaded or hung",
-        cause: failure,
-      },
-    );
-  }
-  if (UNTRUSTED.test(cause?.code ?? '')) {
-    // The text after the semicolon is advice about Node's flags.
-    const [why = ''] = (cause?.message ?? '').split(';');
-    return new BelayError('ServerUntrusted', `the certificate of ${url} is not trusted: ${why}`, {
-      retry: 'never',
-      fix:
-        cause?.code === 'ERR_TLS_CERT_ALTNAME_INVALID'
-          ? `use a name in the certificate, or start the control planes with --tls-san ${new URL(url).hostname}`
-          : isOutsideDates(cause?.code)
-            ? `check this machine's clock, which shows ${formatMoment(Date.now())}; if it is right, renew the certificate`
-            : "copy control-plane-ca.pem from the control plane's data directory, and pass it with --ca-file or BELAY_CA_FILE",
-      cause: failure,
-    });
-  }
-  // A name with several addresses fails with one error each.
-  const why = cause?.errors?.[0]?.message ?? cause?.message ?? (failure as Error)?.message ?? String(failure);
-  return new BelayError('ServerUnreachable', `no response from ${url}: ${why}`, {
-    fix: 'start the control plane with belay up, or set its address with --server URL or BELAY_SERVER; after belay setup server, use sudo belay',
-    cause: failure,
-  });
-}
-
-async function problemOf(response: Response, url: string): Promise<BelayError> {
-  const text = await response.text().catch(() => '');
+async function problemOf(response: HttpResponse, url: string): Promise<BelayError> {
+  const text = await textOf(response).catch(() => '');
   try {
     return errorOf(JSON.parse(text), response.status);
   } catch {

@@ -6,7 +6,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { blocker, type Finding, passed, warning } from '../../../base/findings.ts';
 import { formatDuration, formatList, HOUR, type Millis } from '../../../base/units.ts';
 import { needsAttention, nextSteps, nextStepText, summarize } from '../../../model/display/summary.ts';
-import { manualUpdate } from '../../../model/kinds/patches.ts';
+import { manualUpdate } from '../../../model/mongodb/patchVersions.ts';
 import { AGENT_TOO_OLD } from '../../../protocol/agentVersion.ts';
 import { CLOCK_WRONG } from '../../../protocol/clocks.ts';
 import { DUPLICATE_HOST } from '../../../protocol/serving.ts';

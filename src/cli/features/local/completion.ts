@@ -2,6 +2,7 @@
 import type { Command, Option } from 'commander';
 import type { ApiObject } from '../../../api/objects.ts';
 import { usage } from '../../../base/error.ts';
+import { KIND_NAMES } from '../../../model/kinds/kindNames.ts';
 import { locate } from '../../core/connection/client.ts';
 import { type Context, kindOf, makeContext, namespaceFor } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
@@ -146,8 +147,7 @@ const valuesOf = (option: Option): readonly string[] =>
   option.argChoices ?? (option.attributeName() === 'for' ? GOALS : []);
 
 async function kinds(): Promise<readonly string[]> {
-  const { KINDS } = await import('../../../model/index.ts');
-  return [...KINDS.map((kind) => kind.plural), 'secrets', 'all'];
+  return [...Object.values(KIND_NAMES).map((kind) => kind.plural), 'secrets', 'all'];
 }
 
 /** Throws for an invalid --server. */

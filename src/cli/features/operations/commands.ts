@@ -1,4 +1,4 @@
-/** Requests, follows, lists and cancels operations. */
+/** Requests, follows and cancels operations. */
 
 import type { Input, Rest } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
@@ -6,7 +6,6 @@ import type { PlanAnswer } from '../../../api/preview.ts';
 import { belay } from '../../../base/commandLine.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isOperationOver } from '../../../model/index.ts';
-import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, inform, warn } from '../../core/context.ts';
 import { follow, named } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
@@ -15,7 +14,7 @@ import { confirmPurpose, type LossOptions } from '../../core/input/losses.ts';
 import { resultOf, show, showResult } from '../../core/jobs.ts';
 import type { WaitOptions } from '../../core/options.ts';
 import { showPlans } from '../preview/commands.ts';
-import { type GetOptions, get } from '../resources/get.ts';
+import { withoutKind } from './list.ts';
 
 /** An operation's spec without its database. */
 export type OperationSpec = Readonly<Record<string, unknown>> & { readonly type: string };
@@ -27,8 +26,6 @@ export interface OperationOptions extends WaitOptions, LossOptions {
 
 export const hasEnded = (object: ApiObject | null): boolean =>
   object !== null && isOperationOver(statusOf(object).state);
-
-const withoutKind = (database: string): string => database.replace(/^(mongodbs?|mdb)\//i, '');
 
 const CREATE = 'POST namespaces/{ns}/operations';
 
@@ -104,23 +101,6 @@ export async function followed(
   const hint = `operations/${name} continues in the background\n  wait     ${belay(namespace, 'wait', 'operation', name)}\n  cancel   ${belay(namespace, 'cancel', name)}`;
   const operation = named(context, 'Operation', name);
   return (await follow(context, operation, { timeoutMillis, reached, goal, hint })) as ApiObject;
-}
-
-/** `belay operations [NAME]`, oldest first. */
-export async function operations(
-  context: Context,
-  name: string | undefined,
-  options: GetOptions,
-): Promise<void> {
-  const target = name === undefined ? undefined : withoutKind(name);
-  const selector = target === undefined ? undefined : `belay.dev/mongodb=${target}`;
-  if (target !== undefined && !options.watch && !options.allNamespaces) {
-    const found = await listAll(context.client, 'operations', context.namespace, selector);
-    // Throws `NotFound` if the database does not exist.
-    if (found.length === 0) await getObject(context.client, 'mongodb', context.namespace, target);
-  }
-  const none = target === undefined ? undefined : `${target} has no operations`;
-  return get(context, ['operations'], { ...options, selector, none });
 }
 
 /** Cancellation was requested, but the operation cannot stop safely now. */

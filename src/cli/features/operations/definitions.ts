@@ -228,7 +228,7 @@ function listAndCancelCommands(program: CliCommand): void {
       'belay describe operation orders-restart-x7k2',
       'belay wait operation orders-restart-x7k2',
     )
-    .run(async (c, o, name) => (await import('./commands.ts')).operations(c, name, o));
+    .run(async (c, o, name) => (await import('./list.ts')).operations(c, name, o));
   program
     .subcommand('cancel <operation>', 'cancel an operation at the next safe point, or rehearsals/NAME')
     .waits('the operation to stop', DEFAULT_TIMEOUT)

@@ -1,19 +1,21 @@
 /** `belay queries`, `belay current-ops` and `belay kill-op`. */
 import { belay } from '../../../base/commandLine.ts';
 import { formatCount, formatDuration, formatLimit, SECOND } from '../../../base/units.ts';
+import type {
+  MissingMember,
+  SlowQuery,
+  SlowQueryReport,
+  UnusedIndexReport,
+} from '../../../protocol/queries.ts';
 import {
   estimateText,
-  type MissingMember,
   operationText,
   planHistory,
   planText,
   progressText,
-  type SlowQuery,
-  type SlowQueryReport,
   stateOf,
   suggestedChanges,
-  type UnusedIndexReport,
-} from '../../../protocol/queries.ts';
+} from '../../../protocol/queryText.ts';
 import { getObject } from '../../core/connection/client.ts';
 import { type Context, databaseName, printData, structured, warn } from '../../core/context.ts';
 import { age, inLine, section, table } from '../../core/output.ts';

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { type SlowQuery, type SuggestedIndex, suggestedChanges } from '../../../protocol/queries.ts';
+import type { SlowQuery, SuggestedIndex } from '../../../protocol/queries.ts';
+import { suggestedChanges } from '../../../protocol/queryText.ts';
 import type { Context } from '../../core/context.ts';
 import { verifyCommand } from '../queries/commands.ts';
 import { changeOf } from './commands.ts';

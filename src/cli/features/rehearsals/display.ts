@@ -2,8 +2,13 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { formatCount } from '../../../base/units.ts';
-import { findingText, measurementText, rehearsalFacts } from '../../../model/display/rehearsalText.ts';
-import { type Finding, type RehearsalReport, UNCOMPARED_TEXT } from '../../../model/kinds/rehearsalReport.ts';
+import {
+  findingText,
+  measurementText,
+  rehearsalFacts,
+  UNCOMPARED_TEXT,
+} from '../../../model/display/rehearsalText.ts';
+import type { Finding, RehearsalReport } from '../../../model/kinds/rehearsalReport.ts';
 import { inLine } from '../../core/output.ts';
 
 const shapeLine = ({

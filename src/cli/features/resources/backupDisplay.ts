@@ -9,29 +9,28 @@ import {
   type Millis,
   SECOND,
 } from '../../../base/units.ts';
-import { evidenceOf } from '../../../model/display/protection.ts';
-import { changeText, regressionCount } from '../../../model/display/rehearsalText.ts';
-import type { MongoDBStatus } from '../../../model/index.ts';
-import type { BucketProtection } from '../../../model/kinds/backupStorage.ts';
-import {
-  monthlyText,
-  type Prediction,
-  restoreText,
-  savingText,
-  snapshotText,
-} from '../../../model/kinds/prediction.ts';
-import type { ProofSummary } from '../../../model/kinds/proof.ts';
-import type { ReadBackSummary } from '../../../model/kinds/readBack.ts';
 import {
   accountText,
   NO_OMISSIONS,
   OMISSIONS_COLLECTION,
-  type Omissions,
   ttlText,
-} from '../../../model/kinds/restoreOmissions.ts';
+} from '../../../model/display/omissions.ts';
+import {
+  monthlyText,
+  restoreText,
+  savingText,
+  snapshotText,
+  usageText,
+} from '../../../model/display/predictionText.ts';
+import { evidenceOf, rangeNote } from '../../../model/display/protection.ts';
+import { changeText, regressionCount } from '../../../model/display/rehearsalText.ts';
+import type { MongoDBStatus } from '../../../model/index.ts';
+import type { BucketProtection } from '../../../model/kinds/backupStorage.ts';
+import type { Prediction } from '../../../model/kinds/prediction.ts';
+import type { ProofSummary } from '../../../model/kinds/proof.ts';
+import type { ReadBackSummary } from '../../../model/kinds/readBack.ts';
+import type { Omissions } from '../../../model/kinds/restoreOmissions.ts';
 import { storageAddress } from '../../../model/kinds/storageTypes.ts';
-import { usageText } from '../../../model/kinds/storageUsage.ts';
-import { rangeNote } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { isAutomatic } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { hasKind } from '../../core/connection/client.ts';
 import { age } from '../../core/output.ts';

@@ -20,8 +20,8 @@ import {
 } from '../../../model/display/summary.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-import { manualUpdate, patchedVersion } from '../../../model/kinds/patches.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
+import { manualUpdate, patchedVersion } from '../../../model/mongodb/patchVersions.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { AGENT_TOO_OLD } from '../../../protocol/agentVersion.ts';
 import { hasKind, locate } from '../../core/connection/client.ts';

@@ -1,7 +1,7 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
-import { isOperationOver, OPERATION_STATES } from '../../../model/kinds/operation.ts';
+import { isOperationOver, OPERATION_STATES } from '../../../model/kinds/operationStates.ts';
 import { CONDITIONS_BY_KIND, PHASES } from '../../../model/schema/meta.ts';
 import { type ApiKind, type Context, printResult, targetsOf } from '../../core/context.ts';
 import { follow, named } from '../../core/display/progress.ts';

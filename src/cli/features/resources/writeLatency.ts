@@ -1,7 +1,7 @@
 /** The time that majority writes take. It changes with every sample, so it is read from the agents and is not in the status. */
 import type { ApiObject } from '../../../api/objects.ts';
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { SAMPLE_INTERVAL } from '../../../protocol/monitor.ts';
+import { SAMPLE_INTERVAL } from '../../../protocol/sampleInterval.ts';
 import type { Context } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
 import type { Field } from './fields.ts';

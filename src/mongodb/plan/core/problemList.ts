@@ -2,13 +2,13 @@
 
 import type { Millis } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-import { PROBLEMS, type ProblemCode, type ProblemSource } from '../../../model/kinds/problemTable.ts';
 import {
-  type RemedyStatus,
-  reasonOf,
-  type StatusProblem,
+  PROBLEMS,
+  type ProblemCode,
+  type ProblemSource,
   warningText,
-} from '../../../model/kinds/statusProblem.ts';
+} from '../../../model/kinds/problemTable.ts';
+import { type RemedyStatus, reasonOf, type StatusProblem } from '../../../model/kinds/statusProblem.ts';
 import {
   DATA_RISK,
   type Remedy,

@@ -9,7 +9,7 @@ import {
 } from '../../../model/kinds/problemTable.ts';
 import { type ProblemDetails, reasonOf, type StatusProblem } from '../../../model/kinds/statusProblem.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
-import type { Condition } from '../../../model/schema/meta.ts';
+import type { Condition } from '../../../model/schema/envelope.ts';
 
 interface Draft<Code extends ProblemCode> {
   readonly code: Code;

@@ -3,9 +3,9 @@ import { desired, host, sharded } from '../../../../test/support/plan/fixtures.t
 import { Play } from '../../../../test/support/plan/play.ts';
 import { made } from '../../../../test/support/plan/sharded.ts';
 import { DAY, HOUR, MINUTE } from '../../../base/units.ts';
-import { manualUpdate } from '../../../model/kinds/patches.ts';
 import { timingFrom } from '../../../model/kinds/timing.ts';
 import { type BuildCatalog, EMPTY_CATALOG } from '../../../model/mongodb/buildCatalog.ts';
+import { manualUpdate } from '../../../model/mongodb/patchVersions.ts';
 import type { MemberFacts, OperationFacts } from '../../../protocol/facts.ts';
 import { preflightsNeeded } from '../changes/rollout/preflight.ts';
 import { withPatch } from '../core/activity/patch.ts';

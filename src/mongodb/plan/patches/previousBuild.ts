@@ -1,6 +1,6 @@
 /** The last patch of the members, whether it was automatic or a change of `spec.version`, and the way back from it. */
 import { DAY, type Millis } from '../../../base/units.ts';
-import { isPatchOf, patchedVersion } from '../../../model/kinds/patches.ts';
+import { isPatchOf, patchedVersion } from '../../../model/mongodb/patchVersions.ts';
 import { specVersionOf } from '../core/activity/patch.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import type { MemberState } from '../core/types.ts';

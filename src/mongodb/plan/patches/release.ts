@@ -1,9 +1,9 @@
 /** Chooses the patch release that a database gets next. */
 import type { Millis } from '../../../base/units.ts';
-import { isPatchOf, patchedVersion } from '../../../model/kinds/patches.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
 import { isClockBehind } from '../../../model/mongodb/advisories.ts';
 import { alertedFaults } from '../../../model/mongodb/faults.ts';
+import { isPatchOf, patchedVersion } from '../../../model/mongodb/patchVersions.ts';
 import { settledVersion } from '../core/activity/patch.ts';
 import { catalogOf, type PatchOffer, patchOffers, sourceOf, unreportedMembers } from '../core/patchOffers.ts';
 import type { PlannerInput } from '../core/planner.ts';

@@ -2,9 +2,9 @@
 
 import { equalValues } from '../../../base/equal.ts';
 import { HOUR, type Millis } from '../../../base/units.ts';
-import { isPatchOf, patchedVersion } from '../../../model/kinds/patches.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
 import { withdrawalOf } from '../../../model/mongodb/faults.ts';
+import { isPatchOf, patchedVersion } from '../../../model/mongodb/patchVersions.ts';
 import { compareVersions } from '../../../model/mongodb/series.ts';
 import { isDown } from '../changes/rollout/rollout.ts';
 import { specVersionOf, withPatch } from '../core/activity/patch.ts';

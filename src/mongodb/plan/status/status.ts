@@ -3,7 +3,8 @@
 import { definedFields } from '../../../base/records.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-import { CONDITION_TYPES, type Condition, type Phase } from '../../../model/schema/meta.ts';
+import type { Condition } from '../../../model/schema/envelope.ts';
+import { CONDITION_TYPES, type Phase } from '../../../model/schema/meta.ts';
 import { exposureReports, exposureStatus, publicEndpoints } from '../changes/exposure/status.ts';
 import { parallelRolloutStatus } from '../changes/rollout/parallel.ts';
 import { shardRemovalStatus } from '../changes/shardRemoval/status.ts';

@@ -1,10 +1,10 @@
 /** The advisories of one database with their descriptions. Its status has only their ids. Pure. */
 import type { AdvisoryRow } from '../../../api/fleet.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { patchedVersion } from '../../../model/kinds/patches.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import type { BuildCatalog } from '../../../model/mongodb/buildCatalog.ts';
 import { faultsOf } from '../../../model/mongodb/faults.ts';
+import { patchedVersion } from '../../../model/mongodb/patchVersions.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 
 export function advisoriesOf(

@@ -2,8 +2,8 @@
 import { groupOf, HISTORY, type MetricHistory } from '../../../api/history.ts';
 import { malformed } from '../../../base/error.ts';
 import { HOUR, MINUTE, type Millis } from '../../../base/units.ts';
-import { SAMPLE_INTERVAL } from '../../../protocol/monitor.ts';
 import { endOf, type Grid, gridOver, METRICS, type Peaks, valuesOf } from '../../../protocol/peaks.ts';
+import { SAMPLE_INTERVAL } from '../../../protocol/sampleInterval.ts';
 import type { MetricStore } from '../../../store/sql-metrics.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Endpoint, implement } from '../../http/route.ts';

@@ -2,11 +2,12 @@
 
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { HostReport } from '../../../channel/agents.ts';
+import { restoreMillisAt } from '../../../model/display/predictionText.ts';
 import { lastBackupTime } from '../../../model/display/protection.ts';
 import { isWritable } from '../../../model/kinds/health.ts';
 import { isBeforeCutover } from '../../../model/kinds/migration.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-import { type Prediction, restoreMillisAt } from '../../../model/kinds/prediction.ts';
+import type { Prediction } from '../../../model/kinds/prediction.ts';
 import type { StorageUsage } from '../../../model/kinds/storageUsage.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';

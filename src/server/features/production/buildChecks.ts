@@ -3,11 +3,11 @@
 import type { ProductionFinding } from '../../../api/production.ts';
 import { DAY, formatList, type Millis } from '../../../base/units.ts';
 import { advisoryCount } from '../../../model/display/advisories.ts';
-import { manualUpdate } from '../../../model/kinds/patches.ts';
 import { messagesOf } from '../../../model/kinds/statusProblem.ts';
 import { catalogAgeWarning } from '../../../model/mongodb/advisories.ts';
 import { chooseBuild } from '../../../model/mongodb/builds.ts';
 import { newestOfSeries } from '../../../model/mongodb/catalog.ts';
+import { manualUpdate } from '../../../model/mongodb/patchVersions.ts';
 import { compareVersions, seriesOf } from '../../../model/mongodb/series.ts';
 import { change, type Failure, patch, pending } from './fixes.ts';
 import { type Database, fullName, type Installation } from './observe.ts';

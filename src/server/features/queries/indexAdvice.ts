@@ -1,11 +1,6 @@
 /** Decides which indexes to suggest. */
 import { formatCount } from '../../../base/units.ts';
-import {
-  defaultIndexName,
-  newIndexOptions,
-  type SlowQuery,
-  type SuggestedIndex,
-} from '../../../protocol/queries.ts';
+import type { SlowQuery, SuggestedIndex } from '../../../protocol/queries.ts';
 import {
   type AccessPattern,
   type Collation,
@@ -17,6 +12,7 @@ import {
   MIN_EXAMINED,
   type QueryShape,
 } from '../../../protocol/queryStatistics.ts';
+import { defaultIndexName, newIndexOptions } from '../../../protocol/queryText.ts';
 
 const MAX_INDEXES = 64;
 

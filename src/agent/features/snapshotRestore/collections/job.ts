@@ -6,6 +6,7 @@ import { succeeds } from '../../../../base/attempt.ts';
 import { formatList } from '../../../../base/units.ts';
 import { BUCKETS } from '../../../../collections/collectionKind.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
+import { NO_OMISSIONS } from '../../../../model/display/omissions.ts';
 import {
   collectionOf,
   isWholeDatabase,
@@ -14,7 +15,7 @@ import {
   OLD_NAMES,
   type RestoreNames,
 } from '../../../../model/kinds/restoreNames.ts';
-import { NO_OMISSIONS, omissionsSchema } from '../../../../model/kinds/restoreOmissions.ts';
+import { omissionsSchema } from '../../../../model/kinds/restoreOmissions.ts';
 import type { CollectionJob, ReplacedJob, SwapPeriod } from '../../../../protocol/recovery.ts';
 import { type RecoveryContext, RecoveryFailure, withLayoutOf } from '../../../jobs/context.ts';
 import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';

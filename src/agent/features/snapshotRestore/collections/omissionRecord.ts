@@ -4,7 +4,8 @@
  */
 import type { Collection, Document, MongoClient } from 'mongodb';
 import { DAY } from '../../../../base/units.ts';
-import { OMISSIONS_COLLECTION, type OmissionLists } from '../../../../model/kinds/restoreOmissions.ts';
+import { OMISSIONS_COLLECTION } from '../../../../model/display/omissions.ts';
+import type { OmissionLists } from '../../../../model/kinds/restoreOmissions.ts';
 import { MAJORITY } from './live.ts';
 
 const KEPT_FOR = 90 * DAY;

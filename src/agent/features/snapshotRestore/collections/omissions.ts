@@ -1,9 +1,9 @@
 /** Collects what one job leaves out: TTLs, users and roles, and other differences. It brings the users back if the job asks for that. */
 import type { MongoClient } from 'mongodb';
 import { fieldNames } from '../../../../base/records.ts';
+import { NO_OMISSIONS } from '../../../../model/display/omissions.ts';
 import {
   MAX_LISTED_OMISSIONS,
-  NO_OMISSIONS,
   type OmissionLists,
   type Omissions,
 } from '../../../../model/kinds/restoreOmissions.ts';

@@ -1,5 +1,5 @@
 /** What the other features know about automatic patches. */
-import { patchedVersion } from '../../../../model/kinds/patches.ts';
+import { patchedVersion } from '../../../../model/mongodb/patchVersions.ts';
 import type { Desired, State } from '../types.ts';
 
 export const specVersionOf = ({ specVersion, version }: Desired): string => specVersion ?? version;

@@ -2,9 +2,10 @@
 
 import { belay } from '../../../../base/commandLine.ts';
 import { formatCount, formatList, SECOND } from '../../../../base/units.ts';
+import { accountText, ttlText } from '../../../../model/display/omissions.ts';
 import { MCP_READER, MCP_WRITER } from '../../../../model/kinds/dataAccess.ts';
 import { isWholeDatabase } from '../../../../model/kinds/restoreNames.ts';
-import { accountText, type Omissions, ttlText } from '../../../../model/kinds/restoreOmissions.ts';
+import type { Omissions } from '../../../../model/kinds/restoreOmissions.ts';
 import { kubectlCreate } from '../../../../model/remedies/kubectl.ts';
 import { remedyCommand } from '../../../../model/remedies/remedy.ts';
 import type { UserRules } from '../../../../protocol/recovery.ts';

@@ -26,8 +26,8 @@ import {
   type RestoreDrill,
   scratchNameInPods,
 } from '../../../../model/kinds/drill.ts';
-import { patchedVersion } from '../../../../model/kinds/patches.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
+import { patchedVersion } from '../../../../model/mongodb/patchVersions.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import type { HostFacts } from '../../../../protocol/facts.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { NIGHTLY, Nights } from '../../../../../test/support/plan/nights.ts';
 import { OUTAGE, PASSED } from '../../../../../test/support/plan/proving.ts';
 import { DAY, GIB, HOUR, MINUTE } from '../../../../base/units.ts';
-import { restoreMillisAt } from '../../../../model/kinds/prediction.ts';
+import { restoreMillisAt } from '../../../../model/display/predictionText.ts';
 import { offeredTimes } from '../../preview/lostTime.ts';
 import { timeOf } from '../backup/catalog/restorePoints.ts';
 import { creationSteps } from '../backup/catalog/schedules.ts';

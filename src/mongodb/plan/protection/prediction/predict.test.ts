@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { DAY, GIB, HOUR, MINUTE } from '../../../../base/units.ts';
-import { restoreMillisAt, savingText } from '../../../../model/kinds/prediction.ts';
+import { restoreMillisAt, savingText } from '../../../../model/display/predictionText.ts';
 import { type MeasuredSnapshot, type Measurements, type Policy, predict } from './predict.ts';
 
 const GB = 1e9;

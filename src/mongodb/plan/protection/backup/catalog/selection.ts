@@ -4,7 +4,6 @@ import { pointOf, type RestorePoint, timestampOf } from '../../../../../base/opl
 import { err, ok, type Result } from '../../../../../base/result.ts';
 import { joinPeriods, periodAround } from '../../../../../base/uncertainTimes.ts';
 import { formatMoment, type Millis, SECOND } from '../../../../../base/units.ts';
-import type { MongoDBStatus } from '../../../../../model/index.ts';
 import type { Backup } from '../../../../../model/kinds/backup.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
 import { copiesCollections } from '../../../../../model/kinds/restoreNames.ts';
@@ -220,13 +219,6 @@ export function cloneShape(
         mongosCount: Math.min(members, 2),
       };
 }
-
-/** The text that follows the times of a restorable range. */
-export const rangeNote = ({
-  endReason,
-  cloneOnly,
-}: NonNullable<MongoDBStatus['backup']>['restorable'][number]): string =>
-  `${cloneOnly ? ', only as a clone' : ''}${endReason ? `; then ${endReason}` : ''}`;
 
 /** Prefers a suitable backup to a newer one of another type. Admission refuses that type with the reason. */
 const preferring =
