@@ -7,14 +7,9 @@ import path from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { HOUR, SECOND } from '../src/base/units.ts';
 import { LOGS_KEPT } from '../src/system/logRotation.ts';
-import { windowPolicy } from '../test/support/archive.ts';
-import { Backups, documentOf } from '../test/support/backups.ts';
 import { launchBrowser, openPage } from '../test/support/browser.ts';
-import { Database } from '../test/support/database.ts';
 import { resticEnvironment } from '../test/support/restic.ts';
-import { applyPassword, ENCRYPTION, SNAPSHOT } from '../test/support/snapshots.ts';
 import { ROOT, Stack } from '../test/support/stack.ts';
-import { VERSION } from './build.part.ts';
 import { clusterName, fillStore, writeFleet } from './fleet.part.ts';
 import {
   converged,
@@ -26,6 +21,7 @@ import {
   untilIdle,
 } from './fleetProcesses.part.ts';
 import { type BenchResult, load, measured, median } from './lib.ts';
+import { createShop } from './shop.part.ts';
 
 export const name = 'console';
 const ROUNDS = Number(process.env['BELAY_BENCH_ROUNDS'] ?? 3);
@@ -59,22 +55,6 @@ const PAGES: Readonly<Record<string, string>> = {
   [`${SHOP}/advisories`]: 'tbody tr',
   [`${SHOP}/logs`]: '.log details',
 };
-
-async function createShop(stack: Stack): Promise<void> {
-  await stack.startAgent('local');
-  await applyPassword(stack);
-  await stack.apply(
-    documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: `${stack.dir}/backups`, ...ENCRYPTION }),
-  );
-  const shop = await Database.create(stack, 'shop', {
-    type: 'ReplicaSet',
-    members: 1,
-    version: VERSION,
-    maintenance: { interruption: 'Allowed' },
-    ...windowPolicy('disk', { archiveInterval: undefined }),
-  });
-  await new Backups(shop).take('first', SNAPSHOT);
-}
 
 /** Writes the rotated files of the member's log, with the lines of the hour before `end`. */
 function fillLog(stack: Stack, end: number): void {

@@ -81,7 +81,7 @@ export async function fill<T>(
 
 export const pidOf = (stack: Stack): number => stack.server.process.pid as number;
 
-async function stopServer(stack: Stack): Promise<void> {
+export async function stopServer(stack: Stack): Promise<void> {
   const { process: child } = stack.server;
   const ended = new Promise((resolve) => child.once('exit', resolve));
   child.kill('SIGTERM');
