@@ -10,7 +10,7 @@ export const AUDIT_FILTER = z.object({
   actor: lineParameter.describe('Name of a token or user'),
   type: choiceParameter(AUDIT_TYPES),
   target: lineParameter.describe(
-    'Kind/name. MongoDB/orders includes the objects of that database, such as its restores',
+    'Kind/name, or a name of any kind. MongoDB/orders includes the objects of that database, such as its restores',
   ),
   since: timeParameter.describe('Earliest time (RFC 3339)'),
   until: timeParameter.describe('Only records before this time (RFC 3339)'),

@@ -28,7 +28,7 @@ export interface AuditQuery {
   readonly namespaces?: readonly string[] | undefined;
   readonly type?: AuditRecord['type'] | undefined;
   readonly actor?: string | undefined;
-  /** Selects the records that have this value as `target` or as `regarding`. */
+  /** Selects the records that have this value as `target` or as `regarding`. A name without a slash selects every kind. */
   readonly target?: string | undefined;
   /** Inclusive. */
   readonly since?: Millis | undefined;

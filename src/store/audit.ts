@@ -1,5 +1,6 @@
 /** Audit queries and retention. */
 
+import { type Expression, sql } from 'kysely';
 import { AUDIT_TYPES } from '../base/access.ts';
 import type { AuditQuery, AuditRecord, StoredAuditRecord } from '../engine/audit.ts';
 import type { Db, Tx } from './dialect.ts';
@@ -14,8 +15,16 @@ export async function readAudit(db: Db, query: AuditQuery): Promise<readonly Sto
     if (value !== undefined) select = select.where(column, '=', value);
   }
   const { target } = query;
-  if (target !== undefined)
+  if (target?.includes('/'))
     select = select.where((eb) => eb('target', '=', target).or('regarding', '=', target));
+  else if (target !== undefined) {
+    const ending = `/${target}`;
+    const endsWith = (column: string): Expression<boolean> =>
+      sql`substr(${sql.ref(column)}, length(${sql.ref(column)}) - ${sql.lit([...target].length)}) = ${ending}`;
+    select = select.where((eb) =>
+      eb.or([eb('target', '=', target), endsWith('target'), endsWith('regarding')]),
+    );
+  }
   if (query.namespaces !== undefined) select = select.where('namespace', 'in', query.namespaces);
   if (query.since !== undefined) select = select.where('at', '>=', query.since);
   if (query.until !== undefined) select = select.where('at', '<', query.until);

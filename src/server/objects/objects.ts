@@ -175,6 +175,13 @@ async function applyOver(
   const { document } = versioned;
   const named = keyOf(document, DEFAULT_NAMESPACE);
   // These checks accept an unvalidated document, so that their problems are reported with those of validation.
+  // Otherwise, the document would be judged as a change of the object that has its name.
+  if (current !== null && conditions.absent === 'create')
+    throw permanent(
+      'AlreadyExists',
+      `${current.kind} ${current.metadata.namespace}/${current.metadata.name} already exists`,
+      'use belay apply to change it',
+    );
   const clashes = [
     ...(versioned.problems ?? []),
     ...platformProblems(document, conditions.manager),
@@ -318,9 +325,6 @@ function checkConditions(
   const what = `${key.kind} ${key.namespace}/${key.name}`;
   const version = current?.metadata.resourceVersion;
   const { ifMatch, absent } = conditions;
-  if (current !== null && absent === 'create') {
-    throw permanent('AlreadyExists', `${what} already exists`, 'use belay apply to change it');
-  }
   if (current !== null && absent === 'if-none-match') throw preconditionFailed(`${what} already exists`);
   if (ifMatch !== undefined) checkIfMatch(what, current, ifMatch);
   if (expect.uid !== undefined && current !== null && expect.uid !== current.metadata.uid)

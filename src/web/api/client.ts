@@ -34,6 +34,10 @@ export class ApiError extends Error {
 export const hasStatus = (error: unknown, ...statuses: number[]): boolean =>
   error instanceof ApiError && statuses.includes(error.status);
 
+/** The request may have taken effect, although it has failed. */
+export const mayHaveArrived = (error: unknown): boolean =>
+  error instanceof ApiError && (error.status === 0 || error.status >= 500);
+
 /** Stops at a denial, since each one is audited, and at an object that was never there. */
 const pollEvery =
   (millis: number) =>
@@ -83,6 +87,9 @@ export const withoutEmpty = (values: Readonly<Record<string, string>>): Record<s
 export const invalidField = (path: string, message: string): ApiError =>
   new ApiError(422, { detail: message, errors: [{ path, message }] });
 
+export const nameTaken = (): ApiError =>
+  invalidField('metadata.name', 'is already in use; choose another name');
+
 /** The documents whose creation got no answer, as JSON. */
 const unanswered = new Set<string>();
 
@@ -102,10 +109,9 @@ export async function createObject(
     });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    if (error.status === 0 || error.status >= 500) unanswered.add(key);
+    if (mayHaveArrived(error)) unanswered.add(key);
     if (error.code !== 'AlreadyExists') throw error;
-    if (!unanswered.delete(key))
-      throw invalidField('metadata.name', 'is already in use; choose another name');
+    if (!unanswered.delete(key)) throw nameTaken();
     const name = textAt(body, 'metadata', 'name') ?? '';
     return call('GET namespaces/{ns}/{plural}/{name}', { params: { ns, plural, name } });
   }

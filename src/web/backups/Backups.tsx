@@ -5,6 +5,7 @@ import { navigate } from 'wouter/use-browser-location';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import { isProblem } from '../../model/display/summary.ts';
 import { expectedExpiries } from '../../mongodb/plan/preview/expiry.ts';
+import { expiryOf } from '../../mongodb/plan/protection/backup/catalog/retention.ts';
 import { desiredBackup, isAutomatic } from '../../mongodb/plan/protection/backup/desired.ts';
 import { useAction } from '../api/action.ts';
 import { at, call, deleteObject, uniqueName, useRelated } from '../api/client.ts';
@@ -214,12 +215,22 @@ function Recovery({
   );
 }
 
-function keptUntil(time: number | undefined): ReactNode {
-  if (time === undefined) return '–';
-  return Number.isFinite(time) ? (
-    <time title={`about ${utc(time)} UTC`}>{utc(time).slice(0, 10)}</time>
-  ) : (
-    'No expiry'
+function keptUntil({ spec, status = {} }: Backup, time: number | undefined): ReactNode {
+  if (time === undefined || status.state !== 'Succeeded') return '–';
+  return (
+    <>
+      {Number.isFinite(time) ? (
+        <time title={`about ${utc(time)} UTC`}>{utc(time).slice(0, 10)}</time>
+      ) : (
+        'No expiry'
+      )}
+      {time > expiryOf({ spec, status }) && (
+        <div className="muted small">
+          Beyond its {spec.expireAfter}, because Belay keeps the newest backup, and those that the recovery
+          window needs.
+        </div>
+      )}
+    </>
   );
 }
 
@@ -293,8 +304,7 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
             ) : (
               formatBytes(status.sizeBytes)
             ),
-          'Kept until': (backup) =>
-            keptUntil(backup.status?.state === 'Succeeded' ? expiries.get(backup) : undefined),
+          'Kept until': (backup) => keptUntil(backup, expiries.get(backup)),
           Storage: ({ status }) => status?.storage ?? '–',
           Actions:
             operate &&

@@ -1,5 +1,5 @@
 /** The dialog that adds or corrects a backup storage. */
-import { NativeSelect } from '@mantine/core';
+import { Checkbox, NativeSelect } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { passwordFlaw } from '../../model/kinds/storagePassword.ts';
 import { textAt } from '../../model/schema/paths.ts';
@@ -47,7 +47,7 @@ export const PasswordField = ({
 /** Creates the storage, or changes the given fields of `old`. New keys and passwords get a new Secret, since others may use the old one. */
 export async function saveStorage(
   metadata: ObjectName,
-  { accessKeyId, secretAccessKey, password, ...fields }: Values,
+  { accessKeyId, secretAccessKey, password, extendLocks, ...fields }: Values,
   old: BackupStorage | undefined,
   secretName = uniqueName(metadata.name),
 ): Promise<void> {
@@ -66,6 +66,7 @@ export async function saveStorage(
   const unset = old && null;
   const spec = {
     ...Object.fromEntries(changed.map(([name, value]) => [name, value.trim() || unset])),
+    ...(extendLocks !== undefined && { extendLocks: extendLocks === 'on' || unset }),
     ...(accessKeyId && {
       credentialsSecretRef: { name: secretName, accessKeyIdKey: unset, secretAccessKeyKey: unset },
     }),
@@ -113,17 +114,21 @@ const refersTo = (storage: ObjectName, secretName: string): Promise<boolean> =>
 interface Props {
   readonly namespace: string;
   readonly old?: BackupStorage;
+  /** A fix of the checklist needs a storage for snapshots. */
+  readonly needsPassword?: boolean;
   readonly onSaved?: (name: string) => void;
   readonly onClose: () => void;
 }
 
-export function StorageForm({ namespace, old, onSaved, onClose }: Props): ReactNode {
+export function StorageForm({ namespace, old, needsPassword, onSaved, onClose }: Props): ReactNode {
   const [type, setType] = useState<string>(old?.spec.type ?? 'S3');
   const [openedAt] = useState(Date.now);
   // A directory or the machine's identity could reach the backups of other namespaces.
   const mayUseHost = useCan('operator');
   const save = async ({ name = old?.metadata.name ?? '', ...values }: Values): Promise<void> => {
-    await saveStorage({ namespace, name }, values, old, uniqueName(name, openedAt));
+    // A form sends no value for a cleared checkbox.
+    const cleared: Values = old?.spec.type === 'S3' && old.spec.extendLocks ? { extendLocks: '' } : {};
+    await saveStorage({ namespace, name }, { ...cleared, ...values }, old, uniqueName(name, openedAt));
     onSaved?.(name);
   };
   const bind = (name: string) => ({ name, path: `spec.${name}`, defaultValue: textAt(old?.spec, name) });
@@ -175,11 +180,19 @@ export function StorageForm({ namespace, old, onSaved, onClose }: Props): ReactN
         <Field
           {...bind('path')}
           label="Directory"
-          description="Every host of the database must mount it at this path."
+          description="Every host of the database must mount it at this path. Check the spelling: a directory that does not exist is created."
           required
         />
       )}
-      <PasswordField replaces={old?.spec.encryption !== undefined} />
+      {type === 'S3' && (
+        <Checkbox
+          name="extendLocks"
+          label="Keep renewing Object Lock"
+          description="The bucket needs a default retention period. In compliance mode, nobody can shorten a lock."
+          defaultChecked={old?.spec.type === 'S3' && old.spec.extendLocks === true}
+        />
+      )}
+      <PasswordField required={needsPassword} replaces={old?.spec.encryption !== undefined} />
     </FormDialog>
   );
 }

@@ -65,6 +65,11 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
                 <>
                   <code>{storageAddress(spec)}</code>
                   <div className="muted small">{status?.message}</div>
+                  {mayEdit && spec.type === 'S3' && status?.phase !== 'Ready' && (
+                    <div className="muted small">
+                      Edit changes its keys, which are stored in spec.credentialsSecretRef.
+                    </div>
+                  )}
                 </>
               ),
               Size: ({ status }) => (status?.usage ? usageText(status.usage) : '–'),

@@ -15,12 +15,22 @@ import { isWatched } from '../../model/kinds/watch.ts';
 import { DEFAULT_SERIES } from '../../model/mongodb/series.ts';
 import { editable, sameDocument } from '../../model/schema/editable.ts';
 import { mapAt, textAt } from '../../model/schema/paths.ts';
-import { ApiError, at, call, createObject, documentOf, hasStatus, queries } from '../api/client.ts';
+import {
+  ApiError,
+  at,
+  call,
+  createObject,
+  documentOf,
+  hasStatus,
+  mayHaveArrived,
+  queries,
+} from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
 import type { MongoDB } from '../api/types.ts';
 import { saveDraft, useDraft } from '../ui/drafts.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Card, Empty, Notice, PageHeader, SmallButton } from '../ui/parts.tsx';
+import { Conflict } from './Conflict.tsx';
 import { metadataChanges, rebase, withFields } from './draft.ts';
 import { acceptLossOf } from './Losses.tsx';
 import { Review, usePlan } from './Review.tsx';
@@ -73,7 +83,11 @@ async function replace(base: MongoDB, document: unknown, plan: Plan, attempts = 
     });
   } catch (error) {
     if (attempts > 1 && hasStatus(error, 412)) return replace(base, document, plan, attempts - 1);
-    throw error;
+    if (!mayHaveArrived(error)) throw error;
+    const after = await call('GET namespaces/{ns}/mongodb/{name}', at(base.metadata)).catch(() => base);
+    if (sameDocument(base, after)) throw error;
+    cache(after);
+    return null;
   }
 }
 
@@ -189,19 +203,7 @@ export function Change({
     if (conflict) {
       const merge = (): void =>
         setDraft({ base: live, text: stringify(rebase(editable(base), typed, editable(live))) });
-      return (
-        <Notice
-          tone="warn"
-          title={`${name} was changed since you began editing`}
-          actions={
-            <SmallButton disabled={typed === undefined} onClick={merge}>
-              Merge and review again
-            </SmallButton>
-          }
-        >
-          Your edits have not been applied. Merge them into the current document to get a new plan.
-        </Notice>
-      );
+      return <Conflict live={live} edited={typed} onMerge={merge} onDiscard={() => setDraft(undefined)} />;
     }
     if (!wanted)
       return (

@@ -49,7 +49,7 @@ interface DeletionProps {
   readonly plural: keyof Plurals;
   readonly object: ObjectName & { readonly uid?: string };
   readonly query?: DeletionQuery;
-  readonly onDeleted?: () => void;
+  readonly onDeleted?: () => unknown;
   readonly onClose: () => void;
   readonly children?: ReactNode;
 }
@@ -74,7 +74,7 @@ export function DeletionDialog({
   const { isAccepted, checkboxes } = useAcceptance(losses);
   const remove = async (): Promise<void> => {
     await deleteObject(plural, object, { ...query, acceptLoss: acceptLossOf(losses) });
-    onDeleted?.();
+    await onDeleted?.();
   };
   return (
     <FormDialog

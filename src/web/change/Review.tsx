@@ -9,8 +9,8 @@ import { kindsOf } from '../../base/losses.ts';
 import type { Loss } from '../../base/lossKinds.ts';
 import { formatCount } from '../../base/units.ts';
 import { useRequest } from '../api/action.ts';
-import { at, call, createObject, hasStatus, jobOf } from '../api/client.ts';
-import type { MongoDB } from '../api/types.ts';
+import { ApiError, at, call, createObject, hasStatus, jobOf, nameTaken, queries } from '../api/client.ts';
+import type { MongoDB, ObjectName } from '../api/types.ts';
 import { Dialog, FormFailure } from '../ui/FormDialog.tsx';
 import { databaseUrl } from '../ui/format.ts';
 import { Failure, Loading, Notice, SmallButton } from '../ui/parts.tsx';
@@ -18,6 +18,12 @@ import { acceptLossOf, LossList, useAcceptance } from './Losses.tsx';
 import { PlanView } from './PlanView.tsx';
 import { lastStepTime, saveRun } from './run.ts';
 import { isDestructive, needsNewReview } from './steps.ts';
+
+/** The checklist stays open, and is checked again. */
+function showProgress(database: ObjectName): void {
+  if (location.pathname === '/production') void queries.invalidateQueries();
+  else navigate(databaseUrl(database, 'activity'));
+}
 
 const isHeldUp = (plan: Plan | undefined): boolean => Boolean(plan?.refusals.length || plan?.waits?.length);
 
@@ -44,6 +50,8 @@ export const usePlan = (
         params: { plural, ns, name },
         body: document,
         query: { dryRun: 'plan' },
+      }).catch((error) => {
+        throw error instanceof ApiError && error.code === 'AlreadyExists' ? nameTaken() : error;
       });
       return { ...plan, changes: [...otherChanges, ...plan.changes] };
     },
@@ -194,7 +202,7 @@ export function JobDialog({
     const created = await createObject(plural, metadata.namespace, document, acceptLossOf(plan.losses));
     saveRun(database, { title, plan, after, goal: `${plural}/${created.metadata.name}` });
     onClose();
-    navigate(databaseUrl(metadata, 'activity'));
+    showProgress(metadata);
   };
   return (
     <Dialog title={title} onClose={onClose} wide>
@@ -221,10 +229,14 @@ export function JobDialog({
 export function PatchDialog({
   database: { metadata },
   patch,
+  onApplied,
   onClose,
+  children,
 }: {
   database: MongoDB;
   patch: object;
+  onApplied?: () => Promise<void>;
+  children?: ReactNode;
   onClose: () => void;
 }): ReactNode {
   const { namespace, name } = metadata;
@@ -238,12 +250,14 @@ export function PatchDialog({
       query: { acceptLoss: acceptLossOf(plan.losses) },
     });
     saveRun(stored, { title, plan, after, goal: stored.metadata.generation });
+    await onApplied?.();
     onClose();
-    navigate(databaseUrl(metadata, 'activity'));
+    showProgress(metadata);
   };
   return (
     <Dialog title={title} onClose={onClose} wide>
       <div className="muted">If you keep this database in a file, make the same change there.</div>
+      {children}
       <Review query={query} namespace={namespace} name={name} label="Apply plan" apply={apply} />
     </Dialog>
   );

@@ -8,7 +8,7 @@ import { DEFAULT_WINDOW, schedulesPbm, withBackupDefaults } from '../../model/ki
 import { AUTO_LIMIT } from '../../model/kinds/drill.ts';
 import { WINDOW_FIELD, windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { SUPPORTED_SERIES } from '../../model/mongodb/series.ts';
-import { type Loose, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import { type Loose, listAt, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import { useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import { cronText } from '../backups/cronText.ts';
@@ -61,6 +61,17 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
     ...(storages.data ?? []).map(({ metadata }) => metadata.name),
     ...(storage ? [storage] : []),
   ]);
+  const copies = listAt(document, 'spec', 'backup', 'copies');
+  const otherStorages = new Set([
+    ...[...storageNames].filter((name) => name !== storage && getsWindow),
+    ...copies.flatMap((copy) => textAt(copy, 'storage') ?? []),
+  ]);
+  const withCopy = (name: string, isWanted: boolean): Loose => {
+    const next = isWanted
+      ? [...copies, { storage: name }]
+      : copies.filter((copy) => textAt(copy, 'storage') !== name);
+    return { 'spec.backup.copies': next.length > 0 ? next : undefined };
+  };
   const withStorage = (name: string): Loose =>
     name
       ? {
@@ -141,6 +152,15 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
             placeholder={getsWindow ? DEFAULT_WINDOW : 'none'}
             {...bind(WINDOW_FIELD)}
           />
+          {[...otherStorages].map((name) => (
+            <Checkbox
+              key={name}
+              label={`Keep a copy in ${name}`}
+              description="With its own snapshots and oplog, for the same window."
+              checked={copies.some((copy) => textAt(copy, 'storage') === name)}
+              onChange={({ target }) => set(withCopy(name, target.checked))}
+            />
+          ))}
           <TextInput
             label="Longest restore"
             description="Belay takes snapshots as often as a restore within this time needs."

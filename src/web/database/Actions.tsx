@@ -10,6 +10,7 @@ import { DeletionDialog } from '../change/Losses.tsx';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { RotateCa } from './RotateCa.tsx';
 import { type DatabaseProps, useRights } from './rights.ts';
+import { useSourceSecret } from './sourceSecret.tsx';
 
 export function Actions({ database }: DatabaseProps): ReactNode {
   const { spec, status } = database;
@@ -77,6 +78,7 @@ export function Actions({ database }: DatabaseProps): ReactNode {
 export function DeleteDatabase({ database, onClose }: DatabaseProps & { onClose: () => void }): ReactNode {
   const { metadata, spec } = database;
   const [keepsBackups, setKeepsBackups] = useState(true);
+  const source = useSourceSecret(database);
   return (
     <DeletionDialog
       title={`Delete ${metadata.namespace}/${metadata.name}`}
@@ -84,7 +86,7 @@ export function DeleteDatabase({ database, onClose }: DatabaseProps & { onClose:
       plural="mongodb"
       object={metadata}
       query={{ deleteBackups: !keepsBackups }}
-      onDeleted={() => navigate('/')}
+      onDeleted={() => source.remove().then(() => navigate('/'))}
       onClose={onClose}
     >
       <div>
@@ -97,6 +99,7 @@ export function DeleteDatabase({ database, onClose }: DatabaseProps & { onClose:
         checked={keepsBackups}
         onChange={({ target }) => setKeepsBackups(target.checked)}
       />
+      {source.checkbox}
     </DeletionDialog>
   );
 }

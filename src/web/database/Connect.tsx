@@ -86,6 +86,7 @@ function Users({ database }: DatabaseProps): ReactNode {
         : 'Give each application a user of its own.'}
     </Empty>
   );
+  const revealed = users.data?.items.find(({ metadata }) => metadata.name === reveal.variables)?.spec;
   return (
     <Card title="Users" actions={edit && <SmallButton onClick={() => setAdding(true)}>Add user</SmallButton>}>
       <Failure error={reveal.error} />
@@ -141,7 +142,7 @@ function Users({ database }: DatabaseProps): ReactNode {
         )}
       </Loaded>
       {reveal.data && (
-        <Dialog title={`Credentials of ${reveal.variables}`} onClose={reveal.reset}>
+        <Dialog title={`Credentials of ${revealed?.username ?? reveal.variables}`} onClose={reveal.reset}>
           {reveal.data.warning && (
             <Notice tone="warn" title="These credentials may not work">
               {reveal.data.warning}
@@ -151,7 +152,7 @@ function Users({ database }: DatabaseProps): ReactNode {
             database={database}
             connection={reveal.data}
             user={reveal.variables}
-            roles={users.data?.items.find(({ metadata }) => metadata.name === reveal.variables)?.spec.roles}
+            roles={revealed?.roles}
           />
           {reveal.data.password !== undefined && <Shell database={database} user={reveal.variables} />}
           <div className="muted">This read is recorded in the audit log.</div>

@@ -5,7 +5,7 @@ import { memo, type ReactNode, useState } from 'react';
 import { useSearchParams } from 'wouter';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import { attributeLines, readableEntry } from '../../protocol/logEntry.ts';
-import { at, call, queries } from '../api/client.ts';
+import { at, call, queries, withoutEmpty } from '../api/client.ts';
 import { inputTime, utc } from '../ui/format.ts';
 import { Empty, Loaded, SmallButton } from '../ui/parts.tsx';
 import { lastWindow, MISSING_LINES, type ReadLog, readWindow, type Window } from './logPeriod.ts';
@@ -96,23 +96,29 @@ function readMore(params: Member, period: Period | undefined): Promise<Lines> {
 const epoch = (input: string): Millis | undefined =>
   Date.parse(`${input}Z`) >= 0 ? Date.parse(`${input}Z`) : undefined;
 
+/** The value of a time input, in UTC. */
+const moment = (input: string): string => input && `${input}Z`;
+
 export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNode {
   const names =
     status?.members?.filter(({ hostName }) => hostName !== undefined).map(({ name }) => name) ?? [];
   const [params, setParams] = useSearchParams();
   const [primary] = useState(status?.primary);
   const member = names.find((name) => name === (params.get('member') ?? primary)) ?? names[0];
-  const [typed, setTyped] = useState('');
-  const [filter] = useDebouncedValue(typed, 200);
-  const [kind, setKind] = useState('All lines');
-  // A remedy links to the lines around a crash.
+  // The address has all filters, so that a reload keeps them. A remedy links to the lines around a crash.
+  const change = (values: Readonly<Record<string, string>>): void =>
+    setParams(withoutEmpty({ ...Object.fromEntries(params), ...values }), { replace: true });
+  const choice = (name: string, choices: object): string | undefined =>
+    Object.keys(choices).find((each) => each === params.get(name));
   const linked = (name: string): string => {
     const time = Date.parse(params.get(name) ?? '');
     return Number.isNaN(time) ? '' : inputTime(time);
   };
-  const [from, setFrom] = useState(linked('since'));
-  const [to, setTo] = useState(linked('until'));
-  const [period, setPeriod] = useState(from === '' ? 'Latest lines' : 'Time range');
+  const typed = params.get('filter') ?? '';
+  const [filter] = useDebouncedValue(typed, 200);
+  const kind = choice('kind', KINDS) ?? 'All lines';
+  const [from, to] = [linked('since'), linked('until')];
+  const period = choice('period', PERIODS) ?? (from === '' ? 'Latest lines' : 'Time range');
   const [follow, setFollow] = useState(true);
   const isLatest = PERIODS[period] === 0;
   const log = { ...at(metadata).params, member: member ?? '' };
@@ -136,23 +142,21 @@ export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNo
           aria-label="Member"
           data={names}
           value={member}
-          onChange={(event) => setParams({ member: event.target.value }, { replace: true })}
+          onChange={(event) => change({ member: event.target.value })}
         />
         <NativeSelect
           aria-label="Period"
           data={Object.keys(PERIODS)}
           value={period}
-          onChange={({ target: { value } }) => {
-            setPeriod(value);
-            setFrom(inputTime(Date.now() - PERIODS[value]!));
-            setTo('');
-          }}
+          onChange={({ target: { value } }) =>
+            change({ period: value, since: moment(inputTime(Date.now() - PERIODS[value]!)), until: '' })
+          }
         />
         <NativeSelect
           aria-label="Kind of lines"
           data={Object.keys(KINDS)}
           value={kind}
-          onChange={(event) => setKind(event.target.value)}
+          onChange={(event) => change({ kind: event.target.value })}
         />
         <TextInput
           type="search"
@@ -160,7 +164,7 @@ export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNo
           aria-label="Filter"
           placeholder={isLatest ? 'Filter recent lines' : 'Search this period'}
           value={typed}
-          onChange={(event) => setTyped(event.target.value)}
+          onChange={(event) => change({ filter: event.target.value })}
         />
         {isLatest && (
           <Checkbox label="Follow" checked={follow} onChange={(event) => setFollow(event.target.checked)} />
@@ -172,15 +176,15 @@ export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNo
             type="datetime-local"
             step={1}
             label="From (UTC)"
-            value={from}
-            onChange={(event) => setFrom(event.target.value)}
+            defaultValue={from}
+            onChange={(event) => change({ period, since: moment(event.target.value) })}
           />
           <TextInput
             type="datetime-local"
             step={1}
             label="To (UTC)"
-            value={to}
-            onChange={(event) => setTo(event.target.value)}
+            defaultValue={to}
+            onChange={(event) => change({ period, until: moment(event.target.value) })}
           />
         </Group>
       )}

@@ -3,13 +3,15 @@ import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import type { NextStep } from '../../model/display/summary.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { at, uniqueName, useGet } from '../api/client.ts';
+import { at, uniqueName, useGet, useRelated } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import { CreateBackup } from '../backups/CreateBackup.tsx';
 import { createDrill } from '../backups/drill.ts';
+import { StorageForm } from '../backups/StorageForm.tsx';
 import { JobDialog, PatchDialog } from '../change/Review.tsx';
+import { isActive } from '../change/run.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
-import { capitalize } from '../ui/format.ts';
+import { capitalize, databaseUrl } from '../ui/format.ts';
 import { Card, Copyable, Failure, Pill, SmallButton } from '../ui/parts.tsx';
 import { DeleteDatabase } from './Actions.tsx';
 import { RotateCa } from './RotateCa.tsx';
@@ -60,14 +62,28 @@ export function RemedyControl({ database, step }: ControlProps): ReactNode {
         {control.title}
       </Link>
     );
+  const button = <SmallButton onClick={() => setOpen(true)}>{control.title}…</SmallButton>;
   return (
     <>
-      <SmallButton onClick={() => setOpen(true)}>{control.title}…</SmallButton>
+      {control.kind === 'Drill' ? <UnlessDrilling database={database}>{button}</UnlessDrilling> : button}
       {open && (
         <RemedyDialog database={database} step={step} control={control} onClose={() => setOpen(false)} />
       )}
     </>
   );
+}
+
+/** The remedy stays until a drill has succeeded. */
+function UnlessDrilling({
+  database: { metadata },
+  children,
+}: {
+  database: Named;
+  children: ReactNode;
+}): ReactNode {
+  const drills = useRelated(metadata, 'RestoreDrill').data?.items ?? [];
+  if (!drills.some(({ status }) => isActive(status?.state))) return children;
+  return <Link href={databaseUrl(metadata, 'backups')}>A drill of {metadata.name} is running</Link>;
 }
 
 function RemedyDialog({
@@ -101,6 +117,8 @@ function RemedyDialog({
       return <PatchDialog database={database} patch={control.patch} onClose={onClose} />;
     case 'Backup':
       return <CreateBackup database={database} initial={step} onClose={onClose} />;
+    case 'Storage':
+      return <StorageForm namespace={metadata.namespace} needsPassword onClose={onClose} />;
     case 'Deletion':
       return <DeleteDatabase database={database} onClose={onClose} />;
     case 'CaRotation':

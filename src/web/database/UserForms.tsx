@@ -12,6 +12,7 @@ import {
   unchangedVersion,
 } from '../api/client.ts';
 import type { MongoDBUser, ObjectName } from '../api/types.ts';
+import { useDraft } from '../ui/drafts.ts';
 import { Field, FormDialog } from '../ui/FormDialog.tsx';
 import { SmallButton } from '../ui/parts.tsx';
 import { type DatabaseProps, useRights } from './rights.ts';
@@ -35,6 +36,20 @@ const ADMIN_ROLES = [
 ];
 const NEW_ROLE = { name: 'readWrite', db: '' };
 
+/** The rows can be added and removed, so the roles are one draft. Their controls turn `autoComplete` off to stay out of the form's. */
+function useRoles(
+  key: string,
+  initial: Roles,
+  onClose: () => void,
+): { roles: Roles; setRoles: (roles: Roles) => void; close: () => void } {
+  const [roles = initial, setRoles] = useDraft<Roles>(`${key} roles`);
+  const close = (): void => {
+    setRoles(undefined);
+    onClose();
+  };
+  return { roles, setRoles, close };
+}
+
 function RoleFields({
   database,
   roles,
@@ -53,6 +68,7 @@ function RoleFields({
         <div className="fields removable" key={index}>
           <NativeSelect
             label="Role"
+            autoComplete="off"
             data={names}
             value={name}
             onChange={({ target: { value } }) =>
@@ -62,6 +78,7 @@ function RoleFields({
           <Field
             path={`spec.roles[${index}].db`}
             label="On database"
+            autoComplete="off"
             withAsterisk={false}
             required
             value={db}
@@ -103,7 +120,7 @@ const setPassword = (user: ObjectName, password: string | undefined): Promise<{ 
 
 export function AddUser({ database, onClose }: Props): ReactNode {
   const { name, namespace } = database.metadata;
-  const [roles, setRoles] = useState<Roles>([NEW_ROLE]);
+  const { roles, setRoles, close } = useRoles(`${namespace}/${name}`, [NEW_ROLE], onClose);
   // If the password is refused, the next attempt must not create the user again.
   const [created, setCreated] = useState<ObjectName>();
   const add = async ({ username = '', password }: Readonly<Record<string, string>>): Promise<void> => {
@@ -133,7 +150,7 @@ export function AddUser({ database, onClose }: Props): ReactNode {
       title="Add user"
       submit={created ? 'Set password' : 'Create user'}
       action={add}
-      onClose={onClose}
+      onClose={close}
     >
       <Field
         name="username"
@@ -154,13 +171,14 @@ export function AddUser({ database, onClose }: Props): ReactNode {
 }
 
 export function EditUser({ database, user, onClose }: Props & { user: MongoDBUser }): ReactNode {
-  const [roles, setRoles] = useState(user.spec.roles);
+  const { uid, generation } = user.metadata;
+  const { roles, setRoles, close } = useRoles(`${uid} ${generation}`, user.spec.roles, onClose);
   return (
     <FormDialog
       title={`Roles of ${user.spec.username}`}
       submit="Save roles"
       action={() => patchObject('mongodbusers', user, { spec: { roles } })}
-      onClose={onClose}
+      onClose={close}
     >
       <RoleFields database={database} roles={roles} onChange={setRoles} />
     </FormDialog>

@@ -19,7 +19,7 @@ export type Control = {
   | { readonly kind: 'Patch'; readonly patch: object }
   /** It has no plan, so a dialog repeats the remedy. */
   | { readonly kind: 'Request'; readonly send: () => Promise<unknown> }
-  | { readonly kind: 'Backup' | 'Drill' | 'Deletion' | 'CaRotation' | 'Failover' }
+  | { readonly kind: 'Backup' | 'Storage' | 'Drill' | 'Deletion' | 'CaRotation' | 'Failover' }
 );
 
 type Needs = Control['needs'];
@@ -93,7 +93,7 @@ const CONTROLS: Readonly<Record<Remedy['action'] | ChecklistAction, Maker | null
   EditSpec: editSpec,
   ReadLogs: readLogs,
   AddHost: () => link('Open the hosts', '/hosts', 'installation'),
-  AddStorage: (_, database) => storages('Add a storage', database),
+  AddStorage: () => ({ kind: 'Storage', title: 'Add a storage', needs: 'edit' }),
   RestartMembers: ({ member }) =>
     operation(`Restart ${member ?? 'the members'}`, { type: 'Restart', members: member && [member] }),
   ReplaceMember: onMember('Replace'),
@@ -135,7 +135,7 @@ const CONTROLS: Readonly<Record<Remedy['action'] | ChecklistAction, Maker | null
     needs: 'operate',
   }),
   CreateBackup: () => ({ kind: 'Backup', title: 'Take a backup', needs: 'operate' }),
-  RunDrill: () => ({ kind: 'Drill', title: 'Run a drill', needs: 'edit' }),
+  RunDrill: (_, { name }) => ({ kind: 'Drill', title: `Run a drill of ${name}`, needs: 'edit' }),
   DeleteDatabase: () => ({ kind: 'Deletion', title: 'Delete the database', needs: 'edit' }),
   CancelOperation: ({ operation: name }, database) =>
     request(`Cancel ${name}`, 'operate', () =>

@@ -44,6 +44,22 @@ export function TakeDown({ host, onClose }: { host: string; onClose: () => void 
   const obstacle = actions.find((action) => !isGranted(action));
   const primaries = actions.flatMap((action) => action.primaries ?? []);
   const title = `Can I take ${host} down now?`;
+  const { name: me } = useIdentity();
+  const earlier = useGet('GET maintenance/tasks', { query: { owner: me } }).data?.items.find(
+    (task) =>
+      task.name !== name &&
+      isFromConsole(task) &&
+      task.groups.flat().some((action) => action.scope.host === host && isWaiting(action)),
+  );
+  if (earlier !== undefined)
+    return (
+      <Dialog title={title} onClose={onClose}>
+        <Notice tone="info" title="Not yet">
+          Your request for this host is queued. It is granted while this page is open, as soon as that is
+          safe.
+        </Notice>
+      </Dialog>
+    );
   if (isImpossible(query.error))
     return (
       <Dialog title={title} onClose={onClose}>

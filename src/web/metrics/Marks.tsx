@@ -46,7 +46,9 @@ export function useMarks(database: ObjectName, start: Millis, until?: Millis): r
     15_000,
   );
   return useMemo(() => {
-    const bands = (incidents?.items ?? []).map(
+    // An earlier database may have had this name.
+    const own = incidents?.items.filter(({ databaseDeleted }) => !databaseDeleted) ?? [];
+    const bands = own.map(
       ({ id, namespace, startedAt, endedAt, cause, category }): Mark => ({
         kind: 'incident',
         since: Date.parse(startedAt),

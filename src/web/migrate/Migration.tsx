@@ -10,10 +10,11 @@ import {
   writerText,
 } from '../../model/display/migration.ts';
 import type { MigrationStage } from '../../model/kinds/migration.ts';
-import { type Job, JobDialog } from '../change/Review.tsx';
+import { type Job, JobDialog, PatchDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
+import { useSourceSecret } from '../database/sourceSecret.tsx';
 import { databaseUrl, words } from '../ui/format.ts';
-import { Card, Notice, Pill, Table } from '../ui/parts.tsx';
+import { Card, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
 
 const UNFINISHED = 'This database refuses writes until the cutover. To abort, delete it.';
 const STAGES: Readonly<Record<MigrationStage, string>> = {
@@ -22,8 +23,7 @@ const STAGES: Readonly<Record<MigrationStage, string>> = {
   Verifying: UNFINISHED,
   Following: 'Stop the writes on the source, then cut over.',
   CuttingOver: 'This database accepts writes once the source is quiet and its last changes are copied.',
-  Finished:
-    'Point your applications at this database. Before you shut the source down, remove spec.migration.',
+  Finished: 'Point your applications at this database. Before you shut the source down, disconnect from it.',
   Failed: UNFINISHED,
 };
 
@@ -31,6 +31,8 @@ export function Migration({ database }: DatabaseProps): ReactNode {
   const { migration, conditions = [] } = database.status ?? {};
   const { edit } = useRights(database);
   const [job, setJob] = useState<Job>();
+  const [disconnecting, setDisconnecting] = useState(false);
+  const source = useSourceSecret(database);
   if (migration === undefined || database.spec.migration === undefined) return null;
   const { stage, writers = [], lateWrites } = migration;
   const percent = migrationPercent(migration);
@@ -49,6 +51,9 @@ export function Migration({ database }: DatabaseProps): ReactNode {
             >
               Cut over…
             </Button>
+          )}
+          {edit && stage === 'Finished' && (
+            <SmallButton onClick={() => setDisconnecting(true)}>Disconnect from the source…</SmallButton>
           )}
         </>
       }
@@ -79,6 +84,16 @@ export function Migration({ database }: DatabaseProps): ReactNode {
             columns={{ Collection: ({ namespace }) => namespace, _id: ({ id }) => <code>{id}</code> }}
           />
         </>
+      )}
+      {disconnecting && (
+        <PatchDialog
+          database={database}
+          patch={{ spec: { migration: null } }}
+          onApplied={source.remove}
+          onClose={() => setDisconnecting(false)}
+        >
+          {source.checkbox}
+        </PatchDialog>
       )}
       {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
     </Card>

@@ -1,5 +1,6 @@
 import { Button, Group, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
+import { useSearchParams } from 'wouter';
 import type { AUDIT_TYPES } from '../../base/access.ts';
 import { useGet, withoutEmpty } from '../api/client.ts';
 import { useIdentity } from '../api/session.ts';
@@ -13,6 +14,7 @@ const TYPES: Readonly<Record<string, Tone>> = {
   'sign-in': 'neutral',
   denial: 'bad',
 } satisfies Record<(typeof AUDIT_TYPES)[number], Tone>;
+const FILTERS = ['type', 'actor', 'namespace', 'target', 'until'];
 const PAGE_SIZE = 50;
 
 export function Audit(): ReactNode {
@@ -28,7 +30,9 @@ export function Audit(): ReactNode {
 }
 
 function Records(): ReactNode {
-  const [filter, setFilter] = useState<Record<string, string>>({});
+  const [params, setParams] = useSearchParams();
+  const filter = Object.fromEntries(FILTERS.map((name) => [name, params.get(name) ?? '']));
+  const bind = (name: string) => ({ name, defaultValue: filter[name] });
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const query = { ...withoutEmpty(filter), limit: PAGE_SIZE, continue: cursors.at(-1) };
   const page = useGet('GET audit', { query }, 5000);
@@ -41,20 +45,30 @@ function Records(): ReactNode {
             string,
             string
           >;
-          setFilter({ ...values, until: until ? `${until}:00Z` : '' });
+          setParams(withoutEmpty({ ...values, until: until ? `${until}:00Z` : '' }), { replace: true });
           setCursors([]);
         }}
       >
         <Group gap="xs" align="end">
           <NativeSelect
-            name="type"
+            {...bind('type')}
             label="Type"
             data={[{ value: '', label: 'All types' }, ...Object.keys(TYPES)]}
           />
-          <TextInput name="actor" label="Actor" flex="1 1 140px" />
-          <TextInput name="namespace" label="Namespace" flex="1 1 140px" />
-          <TextInput name="target" label="Target" placeholder="MongoDB/orders" flex="1 1 140px" />
-          <TextInput name="until" label="Before (UTC)" type="datetime-local" />
+          <TextInput {...bind('actor')} label="Actor" flex="1 1 140px" />
+          <TextInput {...bind('namespace')} label="Namespace" flex="1 1 140px" />
+          <TextInput
+            {...bind('target')}
+            label="Target"
+            placeholder="orders or MongoDB/orders"
+            flex="1 1 140px"
+          />
+          <TextInput
+            name="until"
+            defaultValue={filter['until']?.replace(':00Z', '')}
+            label="Before (UTC)"
+            type="datetime-local"
+          />
           <Button type="submit" variant="default">
             Filter
           </Button>

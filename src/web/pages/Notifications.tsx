@@ -75,6 +75,11 @@ function Destinations(): ReactNode {
   const test = useAction((name: string) =>
     call('POST notification-destinations/{name}/test', { params: { name } }),
   );
+  // The result of a test does not apply to a changed destination.
+  const close = (setDialog: (none: undefined) => void): void => {
+    setDialog(undefined);
+    test.reset();
+  };
   const deliveries = items
     .flatMap(({ name, status }) => status.delivered.map((delivery) => ({ ...delivery, name })))
     .sort((a, b) => b.at.localeCompare(a.at));
@@ -116,7 +121,12 @@ function Destinations(): ReactNode {
                 ),
                 Namespaces: ({ namespaces }) => namespaces?.join(', ') ?? 'All',
                 'Open problems': ({ status }) => status.firing,
-                Delivery: (destination) => <Delivery {...destination} />,
+                Delivery: (destination) =>
+                  test.variables === destination.name && test.data?.delivered === false ? (
+                    <Pill tone="bad">Test failed</Pill>
+                  ) : (
+                    <Delivery {...destination} />
+                  ),
                 Actions: (destination) => (
                   <>
                     <SmallButton
@@ -156,7 +166,7 @@ function Destinations(): ReactNode {
         <DestinationForm
           old={editing === 'new' ? undefined : editing}
           taken={items.map(({ name }) => name)}
-          onClose={() => setEditing(undefined)}
+          onClose={() => close(setEditing)}
         />
       )}
       {removing && (
@@ -164,7 +174,7 @@ function Destinations(): ReactNode {
           title={`Remove destination ${removing}`}
           submit="Remove destination"
           action={() => call('DELETE notification-destinations/{name}', { params: { name: removing } })}
-          onClose={() => setRemoving(undefined)}
+          onClose={() => close(setRemoving)}
         >
           Its secrets and its undelivered notifications are deleted. Open problems get no resolution.
         </FormDialog>

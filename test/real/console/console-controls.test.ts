@@ -251,8 +251,9 @@ describe.each(MEANS)('with a %s', (name) => {
     await page.goto('/production');
     await send(button('Back up the control plane…'), 'Schedule backups', { Storage: 'default/disk' });
     const finding = page.locator('.remedies > li').filter({ hasText: 'one command can delete it' });
-    await send(button('Review the change…', finding), 'Apply plan', {}, complete);
+    await send(button('Review the change…', finding), 'Apply plan', {}, () => gone(finding));
     expect((await stack.object('mongodb', 'shop'))?.spec).toMatchObject({ deletionProtection: true });
+    await page.goto(SHOP);
   });
 
   test('the rotation of a CA', async () => {

@@ -180,8 +180,10 @@ test("the checklist's fix opens a plan, which follows the state", async () => {
   await sees('reconciliation is paused', dialog());
   await patchShop({ spec: { paused: false } });
   await dialog().getByText('reconciliation is paused').waitFor({ state: 'detached' });
-  await clickTwice(button('Apply plan'), () => sees(/^Complete$/));
+  await clickTwice(button('Apply plan'), () => finding.waitFor({ state: 'detached' }));
   expect((await stack.object('mongodb', 'shop'))?.spec).toMatchObject({ deletionProtection: true });
+  await page.goto('/databases/default/shop/activity');
+  await sees(/^Complete$/);
 });
 
 test('a plan that could be applied follows the state too', async () => {

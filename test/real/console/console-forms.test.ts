@@ -1,13 +1,14 @@
 // @module-tag real-periods
 /** The console's dialogs with a replica set on one host, as in the demo. */
 import { randomBytes } from 'node:crypto';
+import { kill } from 'node:process';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { HOUR } from '../../../src/base/units.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
-import { PATIENCE, Stack } from '../../support/stack.ts';
+import { LONG, PATIENCE, Stack } from '../../support/stack.ts';
 
 const errors: string[] = [];
 let stack: Stack;
@@ -59,6 +60,124 @@ test('a compaction shows the unused space in its plan, and then its result', asy
   await page.getByRole('dialog').getByRole('button', { name: 'Apply plan' }).click();
   await sees(/returned .* of shop\.events/);
 });
+
+test('a change whose reply is lost is reported as applied', async () => {
+  await page.goto('/databases/default/orders/configuration');
+  await page.getByLabel('Allow downtime').check();
+  await page.route(/\/mongodb\/orders$/, async (route) => {
+    if (route.request().method() !== 'PUT') return route.continue();
+    await route.fetch();
+    await route.abort();
+  });
+  await button('Apply plan').click();
+  await sees('orders has your edits');
+  await page.unrouteAll();
+  expect(errors.splice(0).filter((error) => !/ERR_FAILED|status of 412/.test(error))).toEqual([]);
+  await page.getByRole('link', { name: 'See what Belay is doing' }).click();
+  await stack.run('patch', 'mongodb', 'orders', '-p', '{"spec":{"maintenance":{"interruption":null}}}');
+});
+
+test('a name that is taken is refused at its field', async () => {
+  await page.goto('/new');
+  await page.getByLabel('Type').selectOption('ShardedCluster');
+  await page.getByLabel('Name', { exact: true }).fill('orders');
+  await sees('is already in use');
+  await sees('Correct the marked fields');
+  await button('Discard edits').click();
+  expect(errors.splice(0).filter((error) => !/status of 409/.test(error))).toEqual([]);
+});
+
+/** No draft has these. */
+const SECRET_FIELDS = /^(accessKeyId|url|routingKey)$/;
+
+test.each<[url: string, opener?: string]>([
+  ['/databases/default/orders/connect', 'Add user'],
+  ['/databases/default/orders/logs'],
+  ['/databases/default/orders/activity', 'Silence'],
+  ['/storages', 'Add storage'],
+  ['/notifications', 'Add destination'],
+  ['/tokens', 'New token'],
+  ['/audit'],
+])('a reload of %s keeps every field', async (url, opener) => {
+  const scope = opener === undefined ? page.getByRole('main') : page.getByRole('dialog');
+  const controls = scope.locator('select, textarea, input:not([type=password])').filter({ visible: true });
+  const values = async (): Promise<readonly string[]> =>
+    Promise.all(
+      (await controls.all()).map(async (each) =>
+        (await each.getAttribute('type')) === 'checkbox' ? String(await each.isChecked()) : each.inputValue(),
+      ),
+    );
+  const open = async (): Promise<void> => {
+    if (opener !== undefined) await button(opener).first().click();
+    await controls.first().waitFor();
+  };
+  await page.goto(url);
+  await open();
+  if (opener === 'Add user') await button('Add role').click();
+  // A choice can add controls after itself.
+  for (let index = 0; index < (await controls.count()); index++) {
+    const control = controls.nth(index);
+    const [type, label] = [await control.getAttribute('type'), await control.getAttribute('name')];
+    const choices = await control.locator('option').count();
+    if (choices > 0) await control.selectOption({ index: choices - 1 });
+    else if (type === 'checkbox') await control.click();
+    else if (type === 'datetime-local') await control.fill('2026-01-02T03:04');
+    else if (!SECRET_FIELDS.test(label ?? '')) await control.fill(`${index + 1}`);
+  }
+  if (url === '/audit') await button('Filter').click();
+  const before = await values();
+  await page.reload();
+  await open();
+  await expect.poll(values, { timeout: 10_000 }).toEqual(before);
+  await page.keyboard.press('Escape');
+});
+
+test("the audit log's target can be a name alone", async () => {
+  await page.goto('/audit?target=orders');
+  await sees('MongoDB/orders');
+});
+
+test(
+  'with both secondaries frozen, the remedy can be applied, and the outage counts from the freeze',
+  async () => {
+    const { members = [] } = await stack.status('orders');
+    const pids = members.filter(({ state }) => state === 'SECONDARY').map((member) => orders.pidOf(member)!);
+    await page.goto('/databases/default/orders');
+    const frozenAt = Date.now();
+    for (const pid of pids) kill(pid, 'SIGSTOP');
+    try {
+      await page
+        .getByRole('button', { name: /^Restart orders-\d…$/ })
+        .first()
+        .click({ timeout: PATIENCE });
+      await sees('Nothing has changed yet');
+      expect(await page.getByRole('dialog').textContent()).not.toMatch(/Blocked|Apply it anyway/);
+      await page.keyboard.press('Escape');
+      await page.getByRole('region', { name: 'Incidents of the last week' }).waitFor({ timeout: PATIENCE });
+    } finally {
+      for (const pid of pids) kill(pid, 'SIGCONT');
+    }
+    await orders.withClient(
+      (client) =>
+        client
+          .db('shop')
+          .collection('marks')
+          .insertOne({}, { writeConcern: { w: 'majority' } }),
+      'databaseAdmin',
+    );
+    const outage = Date.now() - frozenAt;
+    await stack.untilPhase('orders', 'Ready');
+    const recorded = async (): Promise<number> =>
+      JSON.parse(await stack.run('incidents', 'orders', '-o', 'json'))[0].millisWithoutWrites;
+    await expect
+      .poll(async () => Math.abs((await recorded()) - outage), { timeout: 30_000 })
+      .toBeLessThan(5000);
+    expect(await stack.run('events', 'mongodb', 'orders')).not.toContain(
+      'the primary of orders did not answer',
+    );
+  },
+  LONG,
+);
 
 test('a host that runs a whole replica set gets the answer No, and no form', async () => {
   await page.goto('/hosts');

@@ -12,7 +12,11 @@ export const filterAudit = (
     .filter((record) =>
       EQUALITY_FILTERS.every((key) => query[key] === undefined || query[key] === record[key]),
     )
-    .filter(({ target, regarding }) => [target, regarding, undefined].includes(query.target))
+    .filter(({ target, regarding }) =>
+      [target, regarding, undefined, target.split('/').at(-1), regarding?.split('/').at(-1)].includes(
+        query.target,
+      ),
+    )
     .filter(({ namespace }) => query.namespaces?.some((wanted) => wanted === namespace) ?? true)
     .filter(({ at }) => at >= (query.since ?? -Infinity) && at < (query.until ?? Infinity))
     .filter(({ seq }) => seq < (query.beforeSeq ?? Infinity))

@@ -159,3 +159,39 @@ test.each<[string, MemberConditions, number, readonly string[]]>([
   const events = failoverEvents(input, statusOf(situation(conditions)), statusOf(after, now));
   expect(events.map(({ reason, ageMillis = 0 }) => `${reason} ${ageMillis}`)).toEqual(expected);
 });
+
+const FROZEN = { process: { kind: 'running', pid: 7, since: 0, adopted: false }, unanswered: true } as const;
+
+test.each<[string, MemberConditions, MemberConditions, readonly string[]]>([
+  ['two secondaries freeze', {}, { 1: FROZEN, 2: FROZEN }, ['NotWritable 10000']],
+  [
+    'the primary steps down first',
+    { 0: { state: 'SECONDARY' }, 1: { state: 'SECONDARY' }, 2: { state: 'SECONDARY' } },
+    { 1: FROZEN, 2: FROZEN },
+    ['NotWritable 11000'],
+  ],
+  ['the second one freezes', { 1: EXITED }, { 1: EXITED, 2: FROZEN }, ['NotWritable 10000']],
+  ['the second one ends', { 1: FROZEN }, { 1: FROZEN, 2: EXITED }, []],
+  [
+    'the majority has returned',
+    { 0: { state: 'SECONDARY' }, 1: { state: 'SECONDARY' }, 2: { state: 'SECONDARY' } },
+    { 0: ELECTED[1] },
+    [],
+  ],
+])('dates the outage if %s', (_, earlier, later, expected) => {
+  const [after, now] = [situation(later), 2 * MINUTE];
+  const before = statusOf(situation(earlier), now - SECOND);
+  const events = failoverEvents(
+    { all: views(after.state, after.observed), now },
+    before,
+    statusOf(after, now, before),
+  );
+  expect(events.map(({ reason, ageMillis = 0 }) => `${reason} ${ageMillis}`)).toEqual(expected);
+});
+
+test('secondaries that their agents cannot reach are not STARTUP, and writes only appear to work', () => {
+  const stuck = { facts: { database: { kind: 'unreachable', stuck: true } } } as MemberCondition;
+  const { message, members } = statusOf(situation({ 1: stuck, 2: stuck }));
+  expect(message).toMatch(/^reads and writes appear to work/);
+  expect(members.map(({ state }) => state)).toEqual(['PRIMARY', 'UNKNOWN', 'UNKNOWN']);
+});

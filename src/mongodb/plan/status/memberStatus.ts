@@ -116,6 +116,7 @@ function shownState(view: MemberView, all: readonly MemberView[]): string | null
   if (isStopping(view)) return 'STOPPING';
   if (member.unresponsiveSince !== undefined || isUnobserved(view)) return 'UNKNOWN';
   if (facts.process.kind !== 'running') return 'DOWN';
+  if (facts.database?.kind === 'unreachable' && facts.database.stuck) return 'UNKNOWN';
   return isRouter(member) ? 'ROUTER' : 'STARTUP';
 }
 

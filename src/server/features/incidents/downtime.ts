@@ -12,6 +12,13 @@ const ended = ({ millis, since }: Downtime, at: Millis): Downtime => ({
   countedUntil: at,
 });
 
+/** An event that is recorded later can date the start of an outage further back, by one of MongoDB's timeouts. */
+function earliestStart(events: readonly TimelineEntry[], since: Millis): Millis {
+  const earlier = events.filter(({ at }) => at < since && at >= since - 2 * MARGIN);
+  const lastEnd = earlier.findLastIndex(({ reason }) => ENDS.includes(reason));
+  return earlier.slice(lastEnd + 1).find(({ reason }) => reason === 'NotWritable')?.at ?? since;
+}
+
 /**
  * The downtime of an incident, with each event counted once. The total is stored, because a long incident outlasts its
  * events. A stall is reported only once it has lasted, so the outage in which it is found counts from `stalledSince`.
@@ -21,10 +28,12 @@ export function downtimeOf(
   entries: readonly TimelineEntry[],
   stalledSince: Millis = Infinity,
 ): Downtime {
+  const events = entries.filter(({ source }) => source === 'event').toSorted((a, b) => a.at - b.at);
   let total = downtime ?? { millis: 0, since: null, countedUntil: startedAt - MARGIN };
-  for (const { at, source, reason } of entries.toSorted((a, b) => a.at - b.at)) {
-    if (source !== 'event' || at <= total.countedUntil || at > (endedAt ?? Infinity) + MARGIN) continue;
-    const start = Math.min(at, Math.max(stalledSince, total.countedUntil));
+  if (total.since !== null) total = { ...total, since: earliestStart(events, total.since) };
+  for (const { at, reason } of events) {
+    if (at <= total.countedUntil || at > (endedAt ?? Infinity) + MARGIN) continue;
+    const start = Math.min(earliestStart(events, at), Math.max(stalledSince, total.countedUntil));
     if (reason === 'NotWritable') total = { ...total, since: total.since ?? start, countedUntil: at };
     else if (total.since !== null && ENDS.includes(reason)) total = ended(total, at);
   }

@@ -5,6 +5,7 @@ import { equalValues } from '../../../base/equal.ts';
 import { judgeLosses } from '../../../base/losses.ts';
 import type { Loss } from '../../../base/lossKinds.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
+import { blocksOf } from '../../../model/display/summary.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { isMap } from '../../../model/schema/paths.ts';
 import { shardRemovalPlanWarnings } from '../../../mongodb/plan/changes/shardRemoval/status.ts';
@@ -139,6 +140,9 @@ export async function planOperation(
   const over = seen.state.ended.find((e) => e.uid === request.uid);
   const why = over === undefined ? (operationWait({ ...seen, desired, now }, request) ?? '') : '';
   const isReached = over?.state === 'Succeeded' && over.startedAt === null;
+  // The prediction cannot tell when a repair ends a block, such as that of a lost majority.
+  const isOvercome = (block: string): boolean =>
+    over?.state === 'Succeeded' && blocksOf(cluster.status ?? {}).some(({ reason }) => reason === block);
   // An abort ends in the block AdoptionAborted, which is its goal.
   const aborted = operation.spec.type === 'AbortAdoption' && over?.state === 'Succeeded';
   const waits: DetailedPreview['waits'] =
@@ -172,7 +176,7 @@ export async function planOperation(
     ...(await annotatePlan(deps, cluster, state, {
       ...seen,
       waits,
-      refusals: why === '' && !aborted ? seen.refusals : [],
+      refusals: why === '' && !aborted ? seen.refusals.filter(({ by }) => !isOvercome(by)) : [],
     })),
     // The preview cannot predict the agent's report that ends a cutover.
     converges:

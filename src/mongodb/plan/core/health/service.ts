@@ -76,6 +76,8 @@ interface Row extends SetMember {
   readonly state: MemberStateName | null;
   /** The member's own report is missing. */
   readonly silent: boolean;
+  /** The member's own agent gets no answer from it, although heartbeats may not have noticed that yet. */
+  readonly stuck: boolean;
   /** The member is healthy, or only the lack of its report makes it unhealthy. */
   readonly healthy: boolean;
   /** The member's own agent says that it has stopped, or is stopping. */
@@ -113,6 +115,7 @@ function rowOf(
     ...member,
     hidden: entry.hidden === true,
     silent: view === undefined || view.facts === null || isUnobserved(view),
+    stuck: view?.facts != null && isStuck(view.facts),
     stopped: view !== undefined && (isDown(view) || isStopping(view)),
     diskHangs: view !== undefined && hasHangingDisk(view),
     lagMillis: reached?.lagMillis ?? 0,
@@ -290,7 +293,7 @@ function withPrimary({ model, views }: ServingSet, rows: readonly Row[]): Servic
   const tolerant = availableVoters > needed && acknowledging > needed && !replicating.some(isNeeded);
   const reporting = replicating.map((row) => ({
     ...row,
-    healthy: row.healthy && (!row.silent || row.arbiter === true),
+    healthy: row.healthy && !row.stuck && (!row.silent || row.arbiter === true),
   }));
   const inferred =
     primaryOf(views) === null || checkAvailability({ ...model, members: reporting }).writeProblem !== null;
