@@ -26,7 +26,8 @@ import { createShop } from './shop.part.ts';
 
 export const name = 'cli';
 const ROUNDS = Number(process.env['BELAY_BENCH_ROUNDS'] ?? 5);
-const OTHERS = { hosts: 200, clusters: 999 };
+const SELECTED = new RegExp(process.env['BELAY_BENCH_COMMANDS'] ?? '');
+const OTHERS = { hosts: 20, clusters: 999 };
 
 /** These read every database, or something of each. Their baseline is kubectl's list of all databases. */
 const LISTS = [
@@ -71,7 +72,6 @@ const SINGLES = [
   'notifications list',
   'token list',
   'api-key list',
-  'state schedule',
   'explain mongodb.spec',
   'catalog',
   'version',
@@ -141,7 +141,7 @@ export async function* run(): AsyncGenerator<BenchResult> {
   async function* measure(size: string): AsyncGenerator<BenchResult> {
     await untilIdle(stack);
     await apiServer.copy(await listAll(stack.server.api, 'mongodb', 'default'));
-    for (const line of [...LISTS, ...SINGLES]) {
+    for (const line of [...LISTS, ...SINGLES].filter((each) => SELECTED.test(`${each}; ${size}`))) {
       const peer = line.startsWith('get mongodb ')
         ? line
         : `get mongodb${LISTS.includes(line) ? '' : ' shop'}`;

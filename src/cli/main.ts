@@ -14,7 +14,10 @@ import { buildProgram, shortHelp } from './program.ts';
 export async function run(argv: readonly string[], io: Io): Promise<number> {
   const json = wantsJson(argv) ? jsonOnly(io) : undefined;
   // The help stays text. A usage error is printed below as JSON instead.
-  const program = buildProgram(ownVersion(), json?.io ?? io, json ? { ...io, err: () => {} } : io);
+  const program = buildProgram(ownVersion(), json?.io ?? io, {
+    helpIo: json ? { ...io, err: () => {} } : io,
+    firstWord: argv[0],
+  });
   if (argv.length === 0) {
     io.out(shortHelp(program));
     return EXIT.done;

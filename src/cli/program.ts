@@ -164,8 +164,20 @@ export function shortHelp(program: Command): string {
 const helpCommand = (): Command =>
   new Command('help').argument('[command]').description('show help for a command');
 
-/** Commander prints the help and the usage errors to `helpIo`. */
-export function buildProgram(version: string, io: Io = realIo(), helpIo: Io = io): Command {
+/** These read the options of other commands. */
+const NEED_ALL = ['help', 'complete', 'setup'];
+
+interface Run {
+  /** Commander prints the help and the usage errors here. */
+  readonly helpIo?: Io;
+  readonly firstWord?: string | undefined;
+}
+
+export function buildProgram(
+  version: string,
+  io: Io = realIo(),
+  { helpIo = io, firstWord = '' }: Run = {},
+): Command {
   const program = new CliCommand('belay', io)
     .commonOptions()
     .description('Deploy and manage MongoDB databases from declarative YAML.')
@@ -178,6 +190,7 @@ export function buildProgram(version: string, io: Io = realIo(), helpIo: Io = io
     .addHelpCommand(helpCommand())
     .addHelpText('after', FOOTER)
     .exitOverride();
+  if (/^[a-z]/.test(firstWord) && !NEED_ALL.includes(firstWord)) program.only = firstWord;
   for (const define of DEFINITIONS) define(program);
   addScriptOptions(program);
   for (const group of program.commands) addHelpHints(group);

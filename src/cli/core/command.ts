@@ -11,6 +11,9 @@ import { type Action, type Options, timeOption } from './options.ts';
 /** Every start loads all definitions, so a definition imports its action only when it runs. */
 export class CliCommand extends Command {
   readonly io: Io;
+  /** On the program: only this command will run. The others get no options, which would take a third of the start. */
+  only: string | undefined;
+  #isUnused = false;
 
   constructor(name: string | undefined, io: Io) {
     super(name);
@@ -18,7 +21,13 @@ export class CliCommand extends Command {
   }
 
   override createCommand(name?: string): CliCommand {
-    return new CliCommand(name, this.io);
+    const command = new CliCommand(name, this.io);
+    command.#isUnused = this.#isUnused || (this.only !== undefined && name !== this.only);
+    return command;
+  }
+
+  override addOption(option: Option): this {
+    return this.#isUnused ? this : super.addOption(option);
   }
 
   /** Adds a subcommand that accepts the common options. */
@@ -28,6 +37,7 @@ export class CliCommand extends Command {
 
   /** Adds the common options. As in kubectl, they can also precede the subcommand. */
   commonOptions({ token = true } = {}): this {
+    if (this.#isUnused) return this;
     this.optionsGroup(COMMON)
       .option('-n, --namespace <name>', 'namespace (default: BELAY_NAMESPACE, or "default")')
       .addOption(outputOption())

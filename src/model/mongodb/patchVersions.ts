@@ -16,7 +16,10 @@ export const patchedVersion = (version: string, release: string | undefined): st
 /** The release that can be installed, unless an automatic patch is about to apply it or has failed on it. */
 export function manualUpdate(
   status:
-    | { readonly newerVersion?: string | undefined; readonly patch?: PatchStatus | undefined }
+    | {
+        readonly newerVersion?: string | undefined;
+        readonly patch?: { readonly release?: string | undefined } | undefined;
+      }
     | null
     | undefined,
 ): string | undefined {

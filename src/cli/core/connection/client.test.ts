@@ -61,7 +61,7 @@ test('a response from another kind of server is reported', async () => {
     response.writeHead(302, { location: 'http://127.0.0.1:1/' }).end(),
   );
   await expect(new TestClient(redirecting, secret('t')).get('/x')).rejects.toMatchObject({
-    code: 'ServerUnreachable',
+    code: 'NotBelay',
   });
   const problem = { code: 'Refused', detail: 'no', fix: 'do', errors: [{ path: 'a', message: 'b' }] };
   const refusing = await serve((_, response) => response.writeHead(409).end(JSON.stringify(problem)));

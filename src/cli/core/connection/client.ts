@@ -1,4 +1,4 @@
-import type { EventSourceMessage } from 'eventsource-parser';
+import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { type Client, client, type Rest, urlOf } from '../../../api/client.ts';
 import type { Readiness } from '../../../api/health.ts';
 import type { ApiList, ApiObject } from '../../../api/objects.ts';
@@ -176,7 +176,7 @@ async function failWith(url: string, cause: unknown): Promise<never> {
 /** The server-sent events of a watch. */
 async function* eventsOf({ body }: HttpResponse): AsyncGenerator<EventSourceMessage> {
   const events: EventSourceMessage[] = [];
-  const parser = (await import('eventsource-parser')).createParser({
+  const parser = createParser({
     onEvent: (event) => events.push(event),
   });
   const decoder = new TextDecoder();

@@ -6,7 +6,7 @@ import { refused, usage } from '../../../base/error.ts';
 import { refuseLosses } from '../../../base/losses.ts';
 import type { Loss } from '../../../base/lossKinds.ts';
 import { parsePosition } from '../../../base/oplogPosition.ts';
-import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
+import { formatMoment, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import {
@@ -20,26 +20,20 @@ import {
   specOfLost,
 } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/source.ts';
-import { parseDirectory } from '../../../protocol/backupDirectory.ts';
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
-import { type Context, inform, kindOf, warn } from '../../core/context.ts';
+import { type Context, inform, warn } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { acceptLossQuery, type LossOptions } from '../../core/input/losses.ts';
 import { create, followJob, jobDocument, show, showResult } from '../../core/jobs.ts';
 import { flag, type Options, text, type WaitOptions } from '../../core/options.ts';
-import { inLine } from '../../core/output.ts';
 import { confirmRestore, planOf, showPlans } from '../preview/commands.ts';
 import { untilReady } from '../resources/apply.ts';
 import { isBackupOf } from '../resources/backupDeletion.ts';
 import { remove } from '../resources/delete.ts';
-import { print } from '../resources/get.ts';
 import { selectedCollections } from './collectionOptions.ts';
 import { commandLabels, refuseExistingClone, restoreOfSameCommand } from './repeated.ts';
 import { candidateOf, findDatabase, LATEST, listCandidates, onStorage, workingCopy } from './restorePoint.ts';
 import { choose, findBackup, usersOf, wantsLatest } from './target.ts';
-
-/** Above the server's limit for listing a storage. */
-const SCAN_TIMEOUT: Millis = 5 * MINUTE;
 
 const timeoutOf = (options: Options): Millis => options['timeout'] as Millis;
 
@@ -54,8 +48,6 @@ const runJob = async (context: Context, document: Loose, options: Options): Prom
     await create(context, document, acceptLossQuery((options as LossOptions).acceptLoss)),
     options,
   );
-
-type Job = ApiObject<'Backup' | 'Restore'>;
 
 const read = <Plural extends string>(
   { client, namespace }: Context,
@@ -259,92 +251,6 @@ export async function clone(context: Context, options: Options, source: string, 
     await read(context, 'mongodb', name),
     `Ready: cloned from backup ${result?.status?.backup ?? backup.name}`,
   );
-}
-
-const STORAGE = 'namespaces/{ns}/backupstorages/{name}';
-const scanOf = ({ namespace }: Context, storage: string) => ({
-  params: { ns: namespace, name: storage },
-  signal: AbortSignal.timeout(SCAN_TIMEOUT),
-});
-
-const sourceOf = ({ kind, status }: Job): string | undefined =>
-  kind === 'Backup' ? status?.prefix : undefined;
-
-/** The directories of databases that share a name, as those of two installations on one storage can. */
-function ambiguousSources(backups: readonly Job[]): readonly string[] {
-  const byName = Map.groupBy(
-    backups,
-    ({ metadata, spec }) => `${metadata.namespace}/${spec.mongodbResourceRef.name}`,
-  );
-  return [...byName.values()]
-    .map((group) => [...new Set(group.flatMap((backup) => sourceOf(backup) ?? []))])
-    .flatMap((sources) =>
-      new Set(sources.map((each) => parseDirectory(each).first)).size > 1 ? sources : [],
-    );
-}
-
-/** Oldest first. */
-async function printJobs(
-  context: Context,
-  plural: string,
-  jobs: readonly Job[],
-  allNamespaces: boolean,
-  none?: string,
-): Promise<void> {
-  const timeOf = (job: Job): number => Date.parse(job.status?.startedAt ?? job.metadata.creationTimestamp);
-  const objects = jobs.toSorted((a, b) => timeOf(a) - timeOf(b));
-  const sources = plural === 'backups' ? ambiguousSources(jobs) : [];
-  if (sources.length > 0)
-    inform(
-      context,
-      inLine(
-        `these backups are of different databases with the same name; -o wide shows each one's source, and --source selects one of: ${sources.join(', ')}`,
-      ),
-    );
-  await print(context, [{ kind: await kindOf(plural), objects }], { allNamespaces, none }, false);
-}
-
-async function list(
-  context: Context,
-  plural: 'backups' | 'restores',
-  options: Options,
-  database: string | undefined,
-): Promise<void> {
-  const storage = text(options, 'storage');
-  const allNamespaces = flag(options, 'allNamespaces');
-  const all: readonly Job[] =
-    storage === undefined
-      ? await listAll(context.client, plural, allNamespaces ? null : context.namespace)
-      : (await context.client.call(`GET ${STORAGE}/contents`, scanOf(context, storage))).items;
-  const source = text(options, 'source');
-  const jobs = all
-    .filter((job) => source === undefined || sourceOf(job) === source)
-    .filter(({ spec }) => database === undefined || spec.mongodbResourceRef.name === database);
-  const none = `no ${plural}${database ? ` of ${database}` : ''} found${storage ? ` on ${storage}` : ''}`;
-  await printJobs(context, plural, jobs, allNamespaces, none);
-  const unknown = jobs.filter(({ metadata }) => metadata.uid === undefined).length;
-  if (unknown > 0)
-    inform(
-      context,
-      `${formatCount(unknown, 'backup')} not imported yet; run: ${belay(context.namespace, 'backup', 'import', storage ?? '')}`,
-    );
-}
-
-export const listBackups = (context: Context, options: Options, database?: string): Promise<void> =>
-  list(context, 'backups', options, database);
-export const listRestores = (context: Context, options: Options, database?: string): Promise<void> =>
-  list(context, 'restores', options, database);
-
-export async function importBackups(context: Context, options: Options, storage: string): Promise<void> {
-  const query = {
-    source: text(options, 'source'),
-    originalNames: flag(options, 'originalNames') || undefined,
-  };
-  const { items } = await context.client.call(`POST ${STORAGE}/import`, {
-    ...scanOf(context, storage),
-    query,
-  });
-  await printJobs(context, 'backups', items, false, `no new backups found on ${storage}`);
 }
 
 /** Warns about a clone with less data or fewer members than it could have. */

@@ -50,7 +50,7 @@ export function backupCommands(program: CliCommand): void {
     )
     .option('--source <directory>', 'list only the backups of this source, as shown by -o wide')
     .addOption(new Option('-A, --all-namespaces', 'list backups in all namespaces').conflicts('storage'))
-    .run(action('listBackups'));
+    .run(async (c, o, name) => (await import('./list.ts')).listBackups(c, o, name && bare(name)));
   backup
     .subcommand('report [database]', 'list the restorable periods, their gaps, and each proof and drill')
     .option(
@@ -78,7 +78,7 @@ export function backupCommands(program: CliCommand): void {
     .subcommand('import <storage>', 'create Backup objects for the backups on a storage')
     .option('--source <directory>', 'import only the backups of this source, as shown by backup list -o wide')
     .option('--original-names', 'give the backups the names that they had, instead of generated ones')
-    .run(action('importBackups'));
+    .run(async (c, o, name) => (await import('./list.ts')).importBackups(c, o, bare(name)));
   backup
     .subcommand(
       'approve [storage]',
@@ -336,6 +336,6 @@ export function restoreCommands(program: CliCommand): void {
   restore
     .subcommand('list [database]', 'list restores, oldest first')
     .option('-A, --all-namespaces', 'list restores in all namespaces')
-    .run(action('listRestores'));
+    .run(async (c, o, name) => (await import('./list.ts')).listRestores(c, o, name && bare(name)));
   restore.subcommand('describe <restore>', 'show the details of a restore').run(describe('restore'));
 }
