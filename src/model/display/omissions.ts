@@ -1,8 +1,5 @@
-/** What a restore of collections has left out, and where it lists that. */
+/** What a restore of collections has left out. */
 import type { ListedAccount, Omissions, OmittedTtl } from '../kinds/restoreOmissions.ts';
-
-/** This collection in `admin` has every omitted TTL, and each other list that is too long for a status. */
-export const OMISSIONS_COLLECTION = 'belayOmissions';
 
 export const NO_OMISSIONS: Omissions = {
   ttls: [],

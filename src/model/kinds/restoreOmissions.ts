@@ -1,7 +1,7 @@
 /** What a restore of collections has left out: TTLs, users and roles, and other differences from the source. */
 import { z } from 'zod';
-import { OMISSIONS_COLLECTION } from '../display/omissions.ts';
 import type { DeepReadonly } from '../schema/fields.ts';
+import { OMISSIONS_COLLECTION } from './omissionsCollection.ts';
 
 /** The longest list in an agent's report and in a status. */
 export const MAX_LISTED_OMISSIONS = 200;

@@ -9,7 +9,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { type Db, type Document, Long, MongoClient, ObjectId } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { destinationsOf } from '../../../src/agent/features/snapshotRestore/collections/room.ts';
-import { OMISSIONS_COLLECTION } from '../../../src/model/display/omissions.ts';
+import { OMISSIONS_COLLECTION } from '../../../src/model/kinds/omissionsCollection.ts';
 import { MAX_LISTED_OMISSIONS } from '../../../src/model/kinds/restoreOmissions.ts';
 import { OPERATIONS } from '../../../src/selftest/operations.ts';
 import { recordData } from '../../../src/selftest/state.ts';

@@ -9,12 +9,7 @@ import {
   type Millis,
   SECOND,
 } from '../../../base/units.ts';
-import {
-  accountText,
-  NO_OMISSIONS,
-  OMISSIONS_COLLECTION,
-  ttlText,
-} from '../../../model/display/omissions.ts';
+import { accountText, NO_OMISSIONS, ttlText } from '../../../model/display/omissions.ts';
 import {
   monthlyText,
   restoreText,
@@ -26,6 +21,7 @@ import { evidenceOf, rangeNote } from '../../../model/display/protection.ts';
 import { changeText, regressionCount } from '../../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import type { BucketProtection } from '../../../model/kinds/backupStorage.ts';
+import { OMISSIONS_COLLECTION } from '../../../model/kinds/omissionsCollection.ts';
 import type { Prediction } from '../../../model/kinds/prediction.ts';
 import type { ProofSummary } from '../../../model/kinds/proof.ts';
 import type { ReadBackSummary } from '../../../model/kinds/readBack.ts';

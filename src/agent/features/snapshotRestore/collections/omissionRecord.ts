@@ -4,7 +4,7 @@
  */
 import type { Collection, Document, MongoClient } from 'mongodb';
 import { DAY } from '../../../../base/units.ts';
-import { OMISSIONS_COLLECTION } from '../../../../model/display/omissions.ts';
+import { OMISSIONS_COLLECTION } from '../../../../model/kinds/omissionsCollection.ts';
 import type { OmissionLists } from '../../../../model/kinds/restoreOmissions.ts';
 import { MAJORITY } from './live.ts';
 

@@ -1,7 +1,7 @@
 /** The ResumeExpiry operation with `spec.restore`. An agent sets the TTLs that the restore has left out, a few seconds' worth in each step. */
 
 import { formatCount, formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
-import { OMISSIONS_COLLECTION } from '../../../../model/display/omissions.ts';
+import { OMISSIONS_COLLECTION } from '../../../../model/kinds/omissionsCollection.ts';
 import type { TtlProgress } from '../../../../protocol/recovery.ts';
 import { refuse } from '../../core/guard.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
