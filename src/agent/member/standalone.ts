@@ -26,7 +26,8 @@ export class StandaloneFiles {
     const volumeData = inventory.dataPath(volume.id);
     if (isLinked(volumeData)) return;
     const objection = await checkConfig(mongod, config, paths.folder);
-    if (objection !== null) throw new BelayError('SnapshotRejected', objection);
+    if (objection !== null)
+      throw new BelayError('Invalid', `MongoDB rejects the configuration: ${objection}`);
     const isWanted = (): boolean => this.#context.config() === config && !jobs.signal.aborted;
     await takeFiles(config.standalone, volumeData, isWanted);
   }

@@ -110,7 +110,8 @@ test.each<[Partial<LocalServer>, string | null, string]>([
 test('an abort waits for a silent agent, but not for a lost host', () => {
   const [want, state] = [adopting(), at('Aborting', LOCAL)];
   expect(advance(state, want, observed(), 0).adoption?.stage).toBe('Aborting');
-  const lost = { ...state, members: state.members.map((member) => ({ ...member, lost: true as const })) };
-  expect(advance(lost, want, observed(), 0).adoption?.stage).toBe('Aborted');
-  expect(abortNotes({ state: lost, desired: want, observed: observed() })[0]).toContain('its host is lost');
+  const seen = observed({ hosts: [host('db1', { connected: false, lost: true })] });
+  const ended = advance(state, want, seen, 0);
+  expect(ended.adoption?.stage).toBe('Aborted');
+  expect(abortNotes({ state: ended, desired: want, observed: seen })[0]).toContain('its host is lost');
 });
