@@ -35,8 +35,16 @@ const BACKUP_MEMBER_OPERATIONS: readonly string[] = [
   'ResumeExpiry',
 ] satisfies OperationType[];
 
-/** They would take the data away from the files to which a standalone server can return. */
-const LEAVING_FILES: readonly string[] = ['Move', 'Replace', 'Resync'] satisfies OperationType[];
+/** The operations that leave the data in the files to which a standalone server can return. */
+const STANDALONE_OPERATIONS: readonly string[] = [
+  'FinishAdoption',
+  'AbortAdoption',
+  'ResumeAdoption',
+  'Restart',
+  'RotateUsers',
+  'RotateTLS',
+  'ResumeExpiry',
+] satisfies OperationType[];
 
 /** Why the operation is impossible as requested, or null. */
 export function refusalOf(
@@ -51,7 +59,7 @@ export function refusalOf(
   if (rule === undefined) return 'is not supported in this version of Belay';
   if (rule.reached?.(input, request)) return null;
   const needsOwnSet = staysWithOwner(input) && !BACKUP_MEMBER_OPERATIONS.includes(spec.type);
-  const leavesFiles = replacesStandalone(input.state) && LEAVING_FILES.includes(spec.type);
+  const leavesFiles = replacesStandalone(input.state) && !STANDALONE_OPERATIONS.includes(spec.type);
   const shared =
     rule.afterAdoption || needsOwnSet || leavesFiles ? adoptionObstacle(input.state, input.desired) : null;
   return shared ?? rule.refuse?.(input, request) ?? null;
