@@ -1,11 +1,14 @@
 /** Static checks of the documentation. test/e2e/readme.test.ts and test/real/manual/docs.test.ts run its commands. */
+
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { MODULES } from '../scripts/layers.ts';
 import { buildProgram } from '../src/cli/program.ts';
 import { parseDocuments, validate } from '../src/model/index.ts';
+import { parseValues } from '../src/model/input/yaml.ts';
 import { PROBLEM_CODES, PROBLEMS } from '../src/model/kinds/problemTable.ts';
+import { transformSchema } from '../src/model/kinds/transform.ts';
 import type { Manifest } from '../src/operator/plan/objects.ts';
 import { check } from '../src/operator/plan/validate.ts';
 import {
@@ -134,6 +137,10 @@ test('documents shown in pages are valid', () => {
   for (const page of PAGES)
     for (const { language, lines, line } of blocksOf(read(page)).filter((b) => b.language === 'yaml')) {
       if (lines[0]?.endsWith('.patch.yaml')) continue;
+      if (lines[0]?.endsWith('.transform.yaml')) {
+        transformSchema.parse(parseValues(lines.join('\n'), page).documents[0]?.value);
+        continue;
+      }
       const { documents, problems } = parseDocuments(lines.join('\n'), `${page}:${line}`);
       expect(problems, `${page}:${line} ${language}`).toEqual([]);
       const checked = /kubernetes-(recovery|adopt)|tasks\/(from-|migrate)/.test(page)

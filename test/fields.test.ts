@@ -49,6 +49,7 @@ import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { scheduledDrill } from '../src/server/features/drills/schedule.ts';
 import { admit } from '../src/server/objects/admission.ts';
 import { consentOf } from '../src/server/objects/losses.ts';
+import { sourceNameOf } from '../src/server/objects/restoreTarget.ts';
 import { recordsSecrets } from '../src/server/objects/storageApproval.ts';
 import { backupEffect } from './support/plan/backups.ts';
 import { drillEffect, ENCRYPTED_BACKUP } from './support/plan/drills.ts';
@@ -465,6 +466,7 @@ const SUBJECTS: readonly Subject[] = [
     spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
     effect: async (restore: StoredObject<'Restore'>) => [
       acceptedKinds(consentOf(null, restore, {})),
+      sourceNameOf(restore.spec),
       databaseKeyOf(restore),
       observeRestores(TWO_STORAGES as never, restore, {} as State, [restore]),
     ],

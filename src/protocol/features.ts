@@ -15,6 +15,7 @@ const LIMITATIONS = {
   standalones: 'take over a standalone server',
   lockOut: 'list users or end their connections',
   newAddress: 'move a member from localhost to another address',
+  transform: 'transform restored data',
 } as const;
 
 export type Feature = keyof typeof LIMITATIONS;

@@ -7,6 +7,7 @@ import { type IndexChange, type RehearsalResult, rehearsalResult } from '../mode
 import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { type Omissions, omissionsSchema } from '../model/kinds/restoreOmissions.ts';
 import { type Revert, type RevertResult, revertResultSchema, revertSchema } from '../model/kinds/revert.ts';
+import type { TransformStep } from '../model/kinds/transform.ts';
 import { login } from './login.ts';
 import { keyCopies } from './readBack.ts';
 import {
@@ -138,6 +139,7 @@ const recoveryJob = union('kind', {
     seed: replicaSetSeed,
     /** Why the oplog's file is read even if the saved oplog could replace it. */
     allFilesReason: text.exactOptional(),
+    transform: list(opaque<TransformStep>()).exactOptional(),
   },
   /** Creates such a directory for a member that is about to join the snapshot's replica set. Addresses are `host:port`. */
   seed: {
@@ -265,6 +267,13 @@ const snapshotDownload = object({
 });
 export type SnapshotDownload = z.output<typeof snapshotDownload>;
 
+/** The documents that a transform has updated and deleted, and the collections that it has dropped. */
+const transformed = object({ updated: number, deleted: number, dropped: number });
+export type Transformed = z.output<typeof transformed>;
+
+/** Why transformed data gets no continuation, whose replay would return the original values. */
+export const TRANSFORMED = 'the restore has transformed the data';
+
 /** An entry of `MemberFacts.recoveries`. A job is reported until it is cancelled, or the member switches to its directory. */
 export const recoveryReport = object({
   requestId: text,
@@ -286,7 +295,7 @@ export const recoveryReport = object({
   /** The estimated disk space for replaying the oplog. A check reports it, and a job that lacked the space to begin. */
   replayBytes: number.exactOptional(),
   download: snapshotDownload.exactOptional(),
-  /** Identifies the last oplog entry in the result. It is equal on members with equal data. */
+  /** Identifies the last oplog entry in the result, and what a transform has made of the data. It is equal on members with equal data. */
   position: text.exactOptional(),
   /** Absent in the stored results of releases before 0.5.0, which read all files. */
   oplogFile: object({ skippedBytes: number, reason: text.exactOptional() }).exactOptional(),
@@ -297,6 +306,8 @@ export const recoveryReport = object({
   unfinishedIndexes: list(indexName).exactOptional(),
   /** Why no replay of the oplog leads to the prepared data, which therefore gets no continuation. */
   altered: text.exactOptional(),
+  /** Confirms that the job's transform has run. */
+  transformed: transformed.exactOptional(),
   /** The result of a rehearsal. It holds no value from a query or a document. */
   rehearsal: (rehearsalResult as z.ZodType<RehearsalResult>).exactOptional(),
   proof: (proofVerdictSchema as z.ZodType<ProofVerdict>).exactOptional(),

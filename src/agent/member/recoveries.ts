@@ -409,6 +409,7 @@ export class Recoveries {
       | 'replay'
       | 'unfinishedIndexes'
       | 'altered'
+      | 'transformed'
       | 'rehearsal'
       | 'replayBytes'
       | 'proof'

@@ -38,12 +38,22 @@ export interface ParsedFile {
  * Parses YAML or JSON with any number of documents. Empty documents are skipped, and the items of a `kind: List`
  * become separate documents. Invalid input is returned as problems, never thrown.
  */
-export function parseDocuments(source: string | Uint8Array, file: string): ParsedFile {
+export const parseDocuments = (source: string | Uint8Array, file: string): ParsedFile =>
+  parseValues(source, file, expandList);
+
+/** Does the same for a file whose documents can be any value. */
+export function parseValues(
+  source: string | Uint8Array,
+  file: string,
+  expand: Expand = (resource) => [resource],
+): ParsedFile {
   if (source.length > INPUT_LIMITS.fileBytes)
     return refused(file, { line: 1, column: 1 }, OVER_LIMIT.fileBytes);
-  if (typeof source === 'string') return parseText(source, file);
+  if (typeof source === 'string') return parseText(source, file, expand);
   const text = decodeText(source);
-  return text.ok ? parseText(text.value, file) : refused(file, text.error.position, text.error.message);
+  return text.ok
+    ? parseText(text.value, file, expand)
+    : refused(file, text.error.position, text.error.message);
 }
 
 const refused = (file: string, position: Position, message: string): ParsedFile => ({
@@ -51,7 +61,7 @@ const refused = (file: string, position: Position, message: string): ParsedFile 
   problems: [{ file, position, path: '', message }],
 });
 
-function parseText(text: string, file: string): ParsedFile {
+function parseText(text: string, file: string, expand: Expand): ParsedFile {
   const documents: SourceDocument[] = [];
   const problems: SourceProblem[] = [];
   const lines = new LineCounter();
@@ -77,7 +87,7 @@ function parseText(text: string, file: string): ParsedFile {
     const errors = syntaxErrors(tree);
     errors.forEach(report);
     if (errors.length > 0) continue;
-    for (const { value, node } of attempt(() => resourcesOf(tree.contents, builder))) {
+    for (const { value, node } of attempt(() => resourcesOf(tree.contents, builder).flatMap(expand))) {
       const locate = (path: string): Position => positionAt(offsetOfPath(node, path));
       documents.push({ file, index: documents.length, value, locate });
     }
@@ -90,12 +100,14 @@ interface Resource {
   readonly node: unknown;
 }
 
+type Expand = (resource: Resource) => readonly Resource[];
+
 function resourcesOf(root: unknown, builder: ValueBuilder): readonly Resource[] {
   const value = builder.document(root);
   if (value === null) return [];
   const problem = structureProblem(value);
   if (problem !== undefined) throw new SourceError(offsetOfPath(root, problem.path), problem.message);
-  return expandList({ value, node: root });
+  return [{ value, node: root }];
 }
 
 function expandList({ value, node }: Resource): readonly Resource[] {

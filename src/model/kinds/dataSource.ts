@@ -72,7 +72,7 @@ export function dataSourceProblems(spec: Loose): readonly Problem[] {
     return [
       problem('storage', 'is not supported on Zerops, where no host can read it before the members exist'),
     ];
-  const selectors = ['backup', 'database', 'namespace', 'pointInTime', 'oplogPosition'].filter(
+  const selectors = ['backup', 'database', 'namespace', 'pointInTime', 'oplogPosition', 'transform'].filter(
     (field) => field in dataSource,
   );
   // A storage that the backups have left would return outdated data.

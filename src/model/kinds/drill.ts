@@ -14,11 +14,11 @@ import {
 import { isMap } from '../schema/paths.ts';
 import { oplogFileSchema } from './oplogFile.ts';
 import { replaySchema } from './replay.ts';
+import { JAVASCRIPT } from './transform.ts';
 
 /** The operator keeps a project for each name, so the drills of one database share theirs. */
 export const scratchNameInPods = (database: string): string => `drill-${hash(database).toString(36)}`;
 
-const JAVASCRIPT: ReadonlySet<string> = new Set(['$where', '$function', '$accumulator', '$code']);
 const MAX_FILTER_LENGTH = 4096;
 
 function filterProblem(text: string): string | undefined {

@@ -23,6 +23,7 @@ import { maxParallelShardsSchema } from './parallelShards.ts';
 import { proofPolicySchema } from './proof.ts';
 import { allowLessProtectionField } from './protection.ts';
 import { MAX_COPIES } from './recoveryWindow.ts';
+import { transformField } from './transform.ts';
 
 /** Refuses too low an upload rate, at which a storage would take the parallel requests for idle ones. */
 function uploadRateProblem(text: string): string | undefined {
@@ -309,6 +310,7 @@ export const dataSourceSchema = z
     pauseExpiry: clonePauseField,
     fallback: fallbackField,
     allowLessProtection: allowLessProtectionField,
+    transform: transformField,
   })
   .check(onePoint);
 export type DataSource = DeepReadonly<z.output<typeof dataSourceSchema>>;

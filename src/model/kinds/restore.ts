@@ -16,12 +16,19 @@ import { replaySchema } from './replay.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
 import { omissionsSchema } from './restoreOmissions.ts';
 import { revertResultSchema, revertSchema } from './revert.ts';
+import { transformField } from './transform.ts';
 
 /** Not defaults of the schema, so that the specs of stored Restores stay equal to their files. */
 export const RESTORE_DEFAULTS = { keepFor: '24h', startWithin: '30m' } as const;
 
 const restoreSpec = z.strictObject({
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB whose data is replaced.'),
+  from: nameText('orders')
+    .optional()
+    .describe(
+      'Name of another database, whose data this one gets. It is in backupNamespace, and need not exist any more. Its users are not restored.',
+    ),
+  transform: transformField,
   backup: nameText('orders-nightly-1')
     .optional()
     .describe(

@@ -11,11 +11,12 @@ export const restoreCauseSchema = z
         'OplogDamaged',
         'OplogMissing',
         'ReplayFailed',
+        'TransformFailed',
         'Unrelated',
         'Unknown',
       ])
       .describe(
-        "The backup's own contents, a file that all snapshots share, an altered or a missing part of the saved oplog, an error in replaying it, nothing that is stored, or not known.",
+        "The backup's own contents, a file that all snapshots share, an altered or a missing part of the saved oplog, an error in replaying it, a step of spec.transform, nothing that is stored, or not known.",
       ),
     inSharedFiles: z
       .boolean()

@@ -103,6 +103,8 @@ export function restoreRules(document: Loose): {
     ? [
         'backup',
         'backupNamespace',
+        'from',
+        'transform',
         'pointInTime',
         'oplogPosition',
         'namespaces',
@@ -116,6 +118,10 @@ export function restoreRules(document: Loose): {
     : [];
   if (given('pointInTime') && given('oplogPosition'))
     problems.push(problem('oplogPosition', 'cannot be combined with pointInTime; remove one of them'));
+  if (given('transform') && given('namespaces'))
+    problems.push(
+      problem('transform', 'needs a restore of all data or a clone; remove spec.namespaces (--collection)'),
+    );
   if (given('undo') && spec['previousData'] === 'Backup')
     problems.push(problem('previousData', 'must be Keep or Discard with spec.undo'));
   if (given('keepFor') && spec['previousData'] === 'Discard')

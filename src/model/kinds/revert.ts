@@ -104,7 +104,7 @@ export function revertProblems(spec: Loose, given: (field: string) => boolean): 
   const problems: Problem[] = [];
   const add = (field: string, message: string): void =>
     void problems.push({ path: `spec.${field}`, message });
-  for (const field of ['restoreAs', 'replace', 'users', 'pauseExpiry', 'previousData'].filter(given))
+  for (const field of ['from', 'restoreAs', 'replace', 'users', 'pauseExpiry', 'previousData'].filter(given))
     add(field, 'cannot be combined with spec.revert; remove one of them');
   if (revert['preview'] === true && given('keepFor'))
     add('keepFor', 'has no effect in a preview, which changes nothing; remove it');

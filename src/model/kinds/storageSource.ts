@@ -6,6 +6,7 @@ import { valueAt } from '../schema/paths.ts';
 import { recoversOwnData } from './dataSource.ts';
 import { clonePauseField, onePoint, oplogPositionField } from './mongodbParts.ts';
 import { allowLessProtectionField } from './protection.ts';
+import { transformField } from './transform.ts';
 
 export const storageSourceSchema = z
   .strictObject({
@@ -27,6 +28,7 @@ export const storageSourceSchema = z
     oplogPosition: oplogPositionField,
     pauseExpiry: clonePauseField,
     allowLessProtection: allowLessProtectionField,
+    transform: transformField,
   })
   .check(onePoint);
 export type StorageSource = DeepReadonly<z.output<typeof storageSourceSchema>>;

@@ -66,13 +66,20 @@ export function listAt(value: unknown, ...keys: string[]): readonly unknown[] {
   return Array.isArray(found) ? found : [];
 }
 
+/** Whether a field has the steps of a transform. Their keys and values are MongoDB's, and mean nothing to Belay. */
+export const isTransform = (key: PropertyKey, value: unknown): boolean =>
+  key === 'transform' && Array.isArray(value);
+
 /**
  * A copy in which map entries with the value null are gone: an empty `spec:` or `tags:` in a file means "not
- * given", as in Kubernetes. Nulls inside lists stay, so that they are reported.
+ * given", as in Kubernetes. Nulls inside lists stay, so that they are reported. So do those in the steps of a
+ * transform, where a filter without its null would match more documents.
  */
 export function withoutNulls(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutNulls);
   if (!isMap(value)) return value;
   const entries = Object.entries(value).filter(([, item]) => item !== null);
-  return Object.fromEntries(entries.map(([key, item]) => [key, withoutNulls(item)]));
+  return Object.fromEntries(
+    entries.map(([key, item]) => [key, isTransform(key, item) ? item : withoutNulls(item)]),
+  );
 }

@@ -84,6 +84,14 @@ function referenceProblems({ kind, metadata }: Manifest, spec: Loose): readonly 
     return spec['db'] === '$external' || textAt(spec, 'passwordSecretKeyRef', 'name')
       ? []
       : [{ path: 'spec.passwordSecretKeyRef', message: 'is required unless spec.db is $external' }];
+  if (kind === 'Restore' && spec['from'] !== undefined)
+    return [
+      {
+        path: 'spec.from',
+        message:
+          'is not supported on Kubernetes; set spec.backup to a name in status.contents of the BackupStorage',
+      },
+    ];
   return ['mongodbResourceRef.namespace', 'backupNamespace']
     .filter((path) => (textAt(spec, ...path.split('.')) ?? metadata.namespace) !== metadata.namespace)
     .map((path) => ({

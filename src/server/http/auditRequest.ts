@@ -3,8 +3,9 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RELATED_KINDS } from '../../api/fleet.ts';
 import type { Route } from '../../api/route.ts';
+import { formatCount } from '../../base/units.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
-import { isMap, textAt } from '../../model/schema/paths.ts';
+import { isMap, isTransform, textAt } from '../../model/schema/paths.ts';
 import type { PendingAudit } from '../../store/pendingAudit.ts';
 import type { AuditEntry } from '../auth/auditLog.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -105,11 +106,18 @@ function typeOf({ request, statusCode }: FastifyReply, route: AuditedRoute): Aud
   return statusCode < 400 || uncertain ? type : 'none';
 }
 
+/** A transform can name a person who has asked to be erased, and the log would keep that. */
+const withoutSteps = (key: string, value: unknown): unknown =>
+  isTransform(key, value) ? formatCount((value as readonly unknown[]).length, 'step') : value;
+
 /** Formats fields as `name=value`. None of them may be secret. */
 export const fieldsText = (fields: object): string =>
   Object.entries(fields)
     .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`)
+    .map(([name, value]) => [name, withoutSteps(name, value)])
+    .map(
+      ([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value, withoutSteps)}`,
+    )
     .join(' ');
 
 const recordedFields = ({ body, query }: FastifyRequest): string =>

@@ -4,7 +4,15 @@ import type { StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, findKind } from '../../model/index.ts';
 import { isHarmlessOption } from '../../model/mongodb/harmlessOptions.ts';
 import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
-import { formatPath, isMap, type Loose, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import {
+  formatPath,
+  isMap,
+  isTransform,
+  type Loose,
+  mapAt,
+  textAt,
+  valueAt,
+} from '../../model/schema/paths.ts';
 import { sourceBackupKey } from '../../mongodb/effects/core/collation.ts';
 import { withInheritedOptions } from '../../mongodb/plan/protection/backup/fileLayout.ts';
 import { allows, type Identity, type Role, requireRole } from '../../security/grants.ts';
@@ -18,7 +26,7 @@ const NAMESPACE_FIELD = /^namespace$|Namespace$/;
 function* textFields(value: unknown, path: Path): Generator<readonly [Path, string]> {
   if (typeof value === 'string' && value !== '') yield [path, value];
   const children = Array.isArray(value) ? value.entries() : isMap(value) ? Object.entries(value) : [];
-  for (const [key, child] of children) yield* textFields(child, [...path, key]);
+  for (const [key, child] of children) if (!isTransform(key, child)) yield* textFields(child, [...path, key]);
 }
 
 /** Null for a cluster-scoped kind. */

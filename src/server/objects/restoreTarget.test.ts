@@ -1,5 +1,8 @@
 /** The shortest Restore and clone, through the API and the command line. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname } from 'node:path';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { type CliRig, makeCli } from '../../../test/support/cli/rig.ts';
 import { drillInput } from '../../../test/support/plan/drills.ts';
 import { orders } from '../../../test/support/server/rig.ts';
@@ -56,6 +59,35 @@ test('without a target, a restore and a clone have the saved oplog, and keep the
     expect((await stored('Restore', name))?.spec).toMatchObject(LATEST);
     expect((await stored('MongoDB', name))?.spec.dataSource).toMatchObject(LATEST);
   }
+});
+
+test('a refresh has the latest data of the other database, and no backup of a third', async () => {
+  await cli.api.call('POST', '/api/v1/apply', { body: orders(MUTUAL, { name: 'staging' }) });
+  const staging = { mongodbResourceRef: { name: 'staging' } };
+  await run('restore create staging --from orders --name typed --yes --no-wait');
+  await apply('Restore', 'applied', { ...staging, from: 'orders' });
+  for (const name of ['typed', 'applied'])
+    expect((await stored('Restore', name))?.spec).toMatchObject(LATEST);
+  const other = await apply('Restore', 'other', { ...RESTORE, from: 'staging', backup: 'base' });
+  expect(other.text).toContain('backup base is of orders');
+  expect((await run('restore create staging --from oders --yes')).err).toContain('oders has no successful');
+});
+
+test.each([
+  ['- {collection: shop.a, drop: true}', 4, 'spec.dataSource.transform  backup base is not a snapshot'],
+  [
+    '- {collection: shop.a, drop: true}\n- {collection: shop.b, updat: {}}',
+    4,
+    ':2:24  [1].updat  unknown field',
+  ],
+  ['collection: shop.a', 2, 'must have one list of steps'],
+  ['', 2, 'must have one list of steps'],
+])('the transform %j is refused', async (text, code, message) => {
+  const file = `${mkdtempSync(`${tmpdir()}/belay-transform-`)}/mask.yaml`;
+  onTestFinished(() => rmSync(dirname(file), { recursive: true }));
+  writeFileSync(file, text);
+  const result = await run(`restore clone orders copy --no-wait --transform ${file}`);
+  expect(result).toMatchObject({ code, err: expect.stringContaining(message) });
 });
 
 test('a named backup keeps its own time, and a time needs no backup', async () => {

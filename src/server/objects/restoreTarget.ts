@@ -69,6 +69,10 @@ function storedTarget(request: Loose, { backup, pointInTime, oplogPosition }: Lo
   return definedFields(hasPoint ? { backup } : { backup, pointInTime, oplogPosition });
 }
 
+/** The database among whose backups a Restore's is chosen. */
+export const sourceNameOf = (spec: unknown): string | undefined =>
+  textAt(spec, 'from') ?? textAt(spec, 'mongodbResourceRef', 'name');
+
 /** Adds the chosen backup to an unvalidated document, and leaves a malformed one to the validation. */
 export async function withRestoreTarget(
   deps: ApiDeps,
@@ -90,10 +94,15 @@ export async function withRestoreTarget(
     return chooseTarget(deps, source, request, { path, dryRun, consent, refusal });
   };
   if (key?.kind === 'Restore') {
-    const name = textAt(spec, 'mongodbResourceRef', 'name');
+    const name = sourceNameOf(spec);
     if (name === undefined || (spec['backup'] ?? spec['undo']) != null) return { document, losses: [] };
     const source = { namespace: textAt(spec, 'backupNamespace') ?? key.namespace, name };
-    const { fields, losses } = await choose('spec.backup', spec, mapAt(current?.spec), source);
+    const { fields, losses } = await choose(
+      spec['from'] == null ? 'spec.backup' : 'spec.from',
+      spec,
+      mapAt(current?.spec),
+      source,
+    );
     return { document: { ...mapAt(document), spec: { ...spec, ...fields } }, losses };
   }
   const request = mapAt(spec, 'dataSource');

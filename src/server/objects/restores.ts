@@ -15,6 +15,7 @@ import { valueAt } from '../../model/schema/paths.ts';
 import { databaseKeyOf, storageKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { knownAccess } from '../../mongodb/effects/protection/restore/knownAccess.ts';
 import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/protection/restore/objects.ts';
+import type { UndeclaredUser } from '../../mongodb/plan/changes/users/undeclared.ts';
 import { awaitsClone } from '../../mongodb/plan/core/activity/restore.ts';
 import { initialState } from '../../mongodb/plan/core/state.ts';
 import type { Request } from '../../mongodb/plan/losses/losses.ts';
@@ -27,7 +28,7 @@ import { REVERTING, SWAPPING } from '../../mongodb/plan/protection/collectionRes
 import { swapProblems } from '../../mongodb/plan/protection/collectionRestore/swaps.ts';
 import { acceptRestore } from '../../mongodb/plan/protection/restore/accept.ts';
 import { restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
-import { contentNotes } from '../../mongodb/plan/protection/restore/contents.ts';
+import { contentNotes, lostUserNotes } from '../../mongodb/plan/protection/restore/contents.ts';
 import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
 import { plannedSettingsNotes, type SettingsInput } from '../../mongodb/plan/protection/restore/settings.ts';
 import { PREPARING } from '../../mongodb/plan/protection/restore/snapshots/preparation.ts';
@@ -157,6 +158,13 @@ async function sourceProblems(
 ): Promise<readonly RestoreProblem[]> {
   const { source } = request;
   if (source === null || 'unavailable' in source) return [];
+  if (spec.from !== undefined && spec.from !== source.database)
+    return [
+      {
+        field: 'from',
+        message: `backup ${source.name} is of ${source.database}; remove spec.from or spec.backup`,
+      },
+    ];
   const origin = await deps.store.get({
     kind: 'MongoDB',
     namespace: source.namespace,
@@ -230,6 +238,7 @@ export async function restoreSettingsWarnings(
     input: SettingsInput,
     restore: Restore['spec'],
     path: string,
+    undeclared: readonly UndeclaredUser[] = [],
   ): Promise<readonly Warning[]> => {
     const request = withDefaultPause(input, await requestOf(deps, key, restore));
     const { source, namespaces } = request;
@@ -246,13 +255,16 @@ export async function restoreSettingsWarnings(
       ...known,
       ...laterWriteNotes(deps, backup, restore),
       ...contents,
+      ...lostUserNotes(input.state, { ...request, source }, undeclared),
       ...plannedSettingsNotes(input, { source, namespaces }),
     ];
     return notes.map((message) => ({ path, message }));
   };
   if (kind === 'Restore') {
     const cluster = await deps.store.get(databaseKeyOf({ metadata: key, spec }));
-    return cluster === null ? [] : warnings(await sceneOf(deps, cluster), spec, 'spec.backup');
+    return cluster === null
+      ? []
+      : warnings(await sceneOf(deps, cluster), spec, 'spec.backup', cluster.results?.undeclaredUsers);
   }
   if (kind !== 'MongoDB') return [];
   const source = namedSource(spec);

@@ -151,9 +151,9 @@ export async function resolveDataSource(
   const name = await importNeeded(deps.store, backup.listed);
   audit.changed = name !== backup.listed.existing?.metadata.name;
   audit.target = `Backup/${name}`;
-  const { pauseExpiry = isLatest ? false : undefined, allowLessProtection } = wanted;
+  const { pauseExpiry = isLatest ? false : undefined, allowLessProtection, transform } = wanted;
   return {
-    dataSource: { backup: name, pointInTime, oplogPosition, pauseExpiry, allowLessProtection },
+    dataSource: { backup: name, pointInTime, oplogPosition, pauseExpiry, allowLessProtection, transform },
   };
 }
 

@@ -155,6 +155,11 @@ test.each(
       backup: 'b',
       backupNamespace: 'bank',
     }),
+    'a refresh from a foreign database': document('Restore', {
+      mongodbResourceRef: { name: 'orders' },
+      from: 'ledger',
+      backupNamespace: 'bank',
+    }),
     'a clone of a foreign backup': orders(
       { dataSource: { backup: 'b', namespace: 'bank' } },
       { name: 'copy', ...IN_SHOP },
@@ -170,6 +175,15 @@ test.each(
 )('apply, validate and plan refuse %s', async (_, body) => {
   for (const query of ['', '?dryRun=validate', '?dryRun=plan'])
     expect((await apply(body, token, query)).body.code).toBe('Forbidden');
+});
+
+test('a field of a transform refers to no namespace, and --from needs a role in its own', async () => {
+  const transform = [{ collection: 'shop.pods', filter: { namespace: 'bank' }, delete: true }];
+  const restore = document('Restore', { mongodbResourceRef: { name: 'orders' }, backup: 'b', transform });
+  expect((await apply(restore)).body.code).toBe('Invalid');
+  const refresh = 'restore create orders -n shop --from ledger --backup-namespace bank --yes';
+  for (const target of ['', ' --time 1m'])
+    expect((await cli.belay([...(refresh + target).split(' '), '--token', token])).err).toMatch(/role.*bank/);
 });
 
 test('an operation, patch or deletion cannot act through a reference to a foreign database', async () => {

@@ -36,6 +36,21 @@ spec:
                   properties:
                     name: {description: Name of the MongoDB., type: string}
                     namespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}
+                from: {description: "Name of another database, whose data this one gets. It is in backupNamespace, and need not exist any more. Its users are not restored.", type: string}
+                transform:
+                  description: Steps that change the restored data, in this order, before anybody can connect. If one fails, the restore fails. Snapshots of replica sets only.
+                  minItems: 1
+                  type: array
+                  items:
+                    type: object
+                    required: [collection]
+                    x-kubernetes-preserve-unknown-fields: true
+                    properties:
+                      collection: {description: 'The collection, as "db.collection". The restore fails if it does not exist.', type: string}
+                      filter: {description: "A query filter in Extended JSON. Without it, an update changes all documents.", type: object, x-kubernetes-preserve-unknown-fields: true}
+                      update: {description: "An update document or pipeline in Extended JSON, as for updateMany.", x-kubernetes-preserve-unknown-fields: true}
+                      delete: {description: Delete the documents that match the filter., type: boolean}
+                      drop: {description: Drop the collection., type: boolean}
                 backup: {description: Name of the Backup. Optional with pointInTime or oplogPosition; not with undo., type: string}
                 undo: {description: Name of an earlier Restore. The database returns to the data that it replaced., type: string}
                 previousData: {description: "Keep (the default) sets the current data aside. If that is not possible, a restore with PBM takes a safety backup, and the restore of a snapshot is refused. Backup always takes a safety backup. Discard allows neither rollback nor undo.", type: string, enum: [Keep, Backup, Discard]}

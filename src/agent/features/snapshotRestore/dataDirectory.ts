@@ -7,8 +7,14 @@ import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../../../b
 import { type Bytes, GIB, MIB, SECOND } from '../../../base/units.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../../driver/oplog.ts';
 import { OPLOG_SIZE } from '../../../model/mongodb/serverOptions.ts';
+import { listAt } from '../../../model/schema/paths.ts';
 import { type ConfigSettings, modesOf, writeConcernWarning } from '../../../protocol/databaseSettings.ts';
-import type { RecoveryJob, RecoveryReport, ReplicaSetSeed } from '../../../protocol/recovery.ts';
+import {
+  type RecoveryJob,
+  type RecoveryReport,
+  type ReplicaSetSeed,
+  TRANSFORMED,
+} from '../../../protocol/recovery.ts';
 import { REPLAY_FAILED } from '../../../protocol/restoreCause.ts';
 import { readSpace } from '../../core/host/space.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
@@ -20,6 +26,7 @@ import { joinCluster } from './clusterIdentity.ts';
 import { correctCounts } from './counts.ts';
 import { flushAll } from './flush.ts';
 import { type Recovered, withRecoveredData } from './replay.ts';
+import { applyTransform, transformedDigest } from './transform.ts';
 
 /** Collections of `config` that refer to oplog entries that no longer exist. A primary creates them again. */
 const STALE_CONFIG = ['transactions', 'image_collection'];
@@ -145,27 +152,45 @@ async function hasSmallOplog(client: MongoClient): Promise<boolean> {
   return stats?.['storageStats'].storageSize < SMALL_OPLOG;
 }
 
+/** The only member of a replica set needs no digest, because it is compared with no other. */
+async function transformData(
+  context: RecoveryContext,
+  { transform, seed }: DirectoryJob,
+  client: MongoClient,
+): Promise<Pick<RecoveryReport, 'altered' | 'transformed'> & { readonly digest?: string }> {
+  if (transform === undefined) return {};
+  const result = { altered: TRANSFORMED, transformed: await applyTransform(context, client, transform) };
+  const isAlone = listAt(seed.config, 'members').length === 1;
+  return isAlone ? result : { ...result, digest: await transformedDigest(context, client, transform) };
+}
+
 export async function prepareDirectory(
   context: RecoveryContext,
   job: DirectoryJob,
-): Promise<Pick<RecoveryReport, 'position' | 'oplogFile' | 'replay' | 'unfinishedIndexes' | 'altered'>> {
-  const result = await withRecoveredData(context, job, async (client, recovered) => {
+): Promise<
+  Pick<RecoveryReport, 'position' | 'oplogFile' | 'replay' | 'unfinishedIndexes' | 'altered' | 'transformed'>
+> {
+  const target = { ...job, confidential: job.transform !== undefined };
+  const result = await withRecoveredData(context, target, async (client, recovered) => {
     const isLastStart = recovered.oplogFile.skippedBytes > 0 && (await hasSmallOplog(client));
-    const adapted = { ...recovered, altered: await adaptData(context, job, client, recovered) };
+    const altered = await adaptData(context, job, client, recovered);
+    // mongod allows these writes only if it has started with a replica set's config, which the next start lacks.
+    const adapted = { ...recovered, altered, ...(await transformData(context, job, client)) };
     if (isLastStart) await seedReplicaSet(context, client, job.seed, adapted);
     return { ...adapted, isLastStart };
   });
-  const { last, oplogFile, replay, unfinishedIndexes, altered, isLastStart } = result;
+  const { last, oplogFile, replay, unfinishedIndexes, altered, transformed, digest, isLastStart } = result;
   // Only the next start deletes the file of the old oplog. A large one would delay the member's.
   if (!isLastStart)
     await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, result));
   await flushAll(context);
-  const position = `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
+  const position = `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}${digest ? `/${digest}` : ''}`;
   return {
     position,
     oplogFile,
     replay,
     ...(altered && { altered }),
+    ...(transformed && { transformed }),
     ...(job.seed.cluster && unfinishedIndexes.length > 0 && { unfinishedIndexes }),
   };
 }

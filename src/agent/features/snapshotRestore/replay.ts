@@ -84,6 +84,8 @@ export interface Target extends Partial<RestorePoint> {
   readonly replayBytes?: Bytes;
   /** Why the oplog's file is read even if the saved oplog could replace it. */
   readonly allFilesReason?: string;
+  /** See `Mode.confidential`. */
+  readonly confidential?: boolean;
 }
 
 /** Some of a snapshot's files. */
@@ -355,7 +357,7 @@ export async function withRecoveredFiles<T>(
   try {
     const recovered = await recover(context, target, contents, selection, sample);
     context.progress('finish');
-    return await withMongod(context, {}, async (client) => {
+    return await withMongod(context, { confidential: target.confidential === true }, async (client) => {
       stage = 'checks';
       const unfinishedIndexes = await finishReplay(context, target, client, sample);
       stage = 'work';

@@ -108,19 +108,24 @@ export async function drill(context: Context, options: Options, database: string
 }
 
 export async function createRestore(context: Context, options: Options, database: string): Promise<void> {
-  const { backupNamespace, as: restoreAs, replace, allowLessProtection } = options;
+  const { backupNamespace, as: restoreAs, replace, allowLessProtection, transform } = options;
+  const from = text(options, 'from');
   const namespaces = selectedCollections(options);
   if ((restoreAs ?? replace) !== undefined && namespaces === undefined)
     throw usage(`${replace ? '--replace' : '--as'} needs --collection`, 'add --collection DB.COLLECTION');
-  if (backupNamespace !== undefined && options['backup'] === undefined)
-    throw usage('--backup-namespace needs --backup', 'add --backup NAME');
+  if (backupNamespace !== undefined && (options['backup'] ?? from) === undefined)
+    throw usage('--backup-namespace needs --backup or --from', 'add --backup NAME or --from DATABASE');
   await runRestore(context, database, database, options, async () => {
     // A named backup may be another database's.
     const isNamed = options['storage'] === undefined && options['backup'] !== undefined;
-    const { target, losses } = await choose(context, isNamed ? undefined : database, options);
+    const namespace = (from && text(options, 'backupNamespace')) ?? context.namespace;
+    const source = from ?? (isNamed ? undefined : database);
+    const { target, losses } = await choose({ ...context, namespace }, source, options);
     const users = usersOf(options);
     const spec = {
       ...target,
+      from,
+      transform,
       backupNamespace,
       ...fallbackOf(options),
       namespaces,
@@ -232,6 +237,7 @@ export async function clone(context: Context, options: Options, source: string, 
     ...target,
     pauseExpiry: options['pauseExpiry'] ?? (wantsLatest(options) ? false : undefined),
     allowLessProtection: options['allowLessProtection'],
+    transform: options['transform'] ?? mapAt(document, 'spec', 'dataSource')['transform'],
     ...fallbackOf(options),
   };
   const spec = { ...mapAt(document, 'spec'), dataSource };

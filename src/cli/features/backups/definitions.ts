@@ -17,7 +17,13 @@ const action =
     const given = text(options, 'time');
     const time =
       given === undefined ? undefined : (await import('./restorePoint.ts')).parseTime(given, context.now());
-    await run(context, { ...options, time, backup: backup && bare(backup) } as never, ...words.map(bare));
+    const [from, file] = [text(options, 'from'), text(options, 'transform')];
+    const transform =
+      file === undefined
+        ? undefined
+        : await (await import('./transformFile.ts')).readTransform(context, file);
+    const read = { time, transform, backup: backup && bare(backup), from: from && bare(from) };
+    await run(context, { ...options, ...read } as never, ...words.map(bare));
   };
 
 const describe =
@@ -132,6 +138,12 @@ const position = (help = 'restore the writes before this oplog position; needs a
     throw new InvalidArgumentError(`Expected an oplog position such as ${POSITION_EXAMPLE}.`);
   });
 
+const transform = (): Option =>
+  new Option(
+    '--transform <file>',
+    'change the data before anybody can connect, with the steps in this JSON or YAML file',
+  );
+
 const replacing = (command: CliCommand): CliCommand =>
   command
     .waits(FINISH, '24h')
@@ -163,7 +175,9 @@ export function restoreCommands(program: CliCommand): void {
     ),
   )
     .option('--backup <name>', BACKUP_TO_RESTORE)
-    .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
+    .option('--from <database>', "restore this other database's data, without its users")
+    .option('--backup-namespace <name>', "namespace of the backup or of --from (default: the database's)")
+    .addOption(transform())
     .addOption(storage())
     .addOption(time())
     .addOption(position())
@@ -197,6 +211,7 @@ export function restoreCommands(program: CliCommand): void {
     )
     .examples(
       'belay restore create orders --backup before-migration',
+      'belay restore create staging --from orders --transform mask.yaml',
       "belay restore create orders --time 2026-11-29T10:00:00Z --collection 'shop.*' --replace",
       'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders --as shop.orders_old',
       "belay restore create orders --time 15m --collection 'shop.*' --as 'shop_before.*'",
@@ -214,6 +229,7 @@ export function restoreCommands(program: CliCommand): void {
     .addOption(time())
     .addOption(position())
     .addOption(pauseExpiry())
+    .addOption(transform())
     .option('--no-pause-expiry', 'let TTL indexes delete documents, although the clone is of an earlier time')
     .addOption(allowLessProtection())
     .acceptsLosses('writes', 'protection')

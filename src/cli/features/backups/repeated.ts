@@ -25,6 +25,8 @@ const CHOICES = [
   'users',
   'usersOnly',
   'previousData',
+  'from',
+  'transform',
 ];
 
 /** Labels that are equal for the Restores of equal commands. `subject` is the database, or the restore to undo. A named Restore needs none. */

@@ -2,7 +2,7 @@
 
 import type { PlannedSteps } from '../../../api/preview.ts';
 import { periodAround } from '../../../base/uncertainTimes.ts';
-import { type Bytes, formatDuration, SECOND } from '../../../base/units.ts';
+import { type Bytes, formatCount, formatDuration, SECOND } from '../../../base/units.ts';
 import type { StepOf } from '../core/decisions.ts';
 import { outsideNotes } from '../core/outsideData.ts';
 import type { PlannerInput } from '../core/planner.ts';
@@ -46,8 +46,9 @@ export function previewRestore(
     blocked: includesStage(load, 'blockWrites'),
   };
   const later = stagesOf(done).filter(({ section, needed }) => section !== 'load' && needed(done, after));
-  const { source, time, before = 'nothing' } = request;
-  const data = source && describeSource(source, request);
+  const { source, time, before = 'nothing', transform } = request;
+  const steps = transform && `, with a transform of ${formatCount(transform.length, 'step')}`;
+  const data = source && describeSource(source, request) + (steps ?? '');
   const notes =
     source === null || before === 'nothing'
       ? []

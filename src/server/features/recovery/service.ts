@@ -131,12 +131,13 @@ export async function recover(
     backup,
     mode: request.trial ? 'trial' : 'replace',
   });
-  const { allowLessProtection } = mapAt(request.document, 'spec', 'dataSource');
+  const { allowLessProtection, transform } = mapAt(request.document, 'spec', 'dataSource');
   const dataSource = {
     backup,
     ...latestTargetOf(source.backup),
     pauseExpiry: request.pauseExpiry ?? false,
     allowLessProtection,
+    transform,
   };
   const spec = { ...mapAt(document, 'spec'), dataSource };
   const create = (object: Loose, dryRun = false): ReturnType<typeof applyDocument> =>

@@ -47,12 +47,21 @@ export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey<'Backup'> 
 /** The spec of the Restore that fills a clone. */
 export const cloneSpec = (
   name: string,
-  { backup, namespace, pointInTime, oplogPosition, pauseExpiry, fallback, allowLessProtection }: DataSource,
+  {
+    backup,
+    namespace,
+    pointInTime,
+    oplogPosition,
+    pauseExpiry,
+    fallback,
+    allowLessProtection,
+    transform,
+  }: DataSource,
 ): Spec => ({
   mongodbResourceRef: { name },
   backup,
   namespaces: [],
-  ...definedFields({ backupNamespace: namespace, pointInTime, fallback, allowLessProtection }),
+  ...definedFields({ backupNamespace: namespace, pointInTime, fallback, allowLessProtection, transform }),
   ...(oplogPosition && { oplogPosition }),
   ...(pauseExpiry && { pauseExpiry }),
 });
@@ -92,7 +101,7 @@ export function restoreRequest(
     time: point === undefined ? null : Math.floor(point.time / SECOND) * SECOND,
     namespaces: spec.namespaces,
     ...(spec.undo === undefined ? {} : { undo: spec.undo }),
-    ...definedFields({ pauseExpiry: spec.pauseExpiry }),
+    ...definedFields({ pauseExpiry: spec.pauseExpiry, transform: spec.transform }),
     ...(spec.users === 'Include' && spec.namespaces.length === 0 && { allUsers: true }),
     ...(spec.skipChecks && { skipChecks: true }),
     ...(spec.previousData && { previousData: spec.previousData }),

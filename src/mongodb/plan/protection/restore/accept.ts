@@ -11,6 +11,7 @@ import { safetySource, safetyType, setWithoutCopy } from './kept.ts';
 import { methodRestoreObstacle, restoreMethodOf } from './methods.ts';
 import { keptFor } from './state.ts';
 import { systemNameProblems } from './systemNames.ts';
+import { transformAgentProblems } from './transform.ts';
 import { withDefaultPause } from './ttlExpiry.ts';
 import type { AcceptedRestore, RestoreProblem, RestoreRequest } from './types.ts';
 import { noPreviousData } from './undoRefusal.ts';
@@ -31,6 +32,7 @@ export function acceptRestore(
     ...restoreProblems(resolved, input.desired, input.state),
     ...collationProblems(input, resolved),
     ...systemNameProblems(input, resolved),
+    ...transformAgentProblems(input, resolved),
   ];
   if (problems.length > 0 || (source !== null && 'unavailable' in source))
     return err(

@@ -11,9 +11,13 @@ import { precedes, uncertainTimeProblem } from '../backup/catalog/restorePoints.
 import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
 import { restoreMethodOf } from './methods.ts';
 import { formatTime, selects, startOf } from './source.ts';
+import { transformProblem } from './transform.ts';
 import type { RestoreProblem, RestoreRequest, RestoreSource } from './types.ts';
 
-type Request = Pick<RestoreRequest, 'source' | 'time' | 'increment' | 'namespaces' | 'skipChecks'>;
+type Request = Pick<
+  RestoreRequest,
+  'source' | 'time' | 'increment' | 'namespaces' | 'skipChecks' | 'transform'
+>;
 
 /** Why the backup cannot restore the requested data, whatever the database. */
 export function sourceProblem(request: Request): string | null {
@@ -41,6 +45,7 @@ export function restoreProblems(request: Request, desired: Desired, state: State
       'namespaces',
       request.namespaces.length === 0 ? null : method.selectionProblem(request, source, desired),
     ],
+    ['transform', request.transform === undefined ? null : transformProblem(source)],
   ] as const;
   return found.flatMap(([field, message]) => (message === null ? [] : { field, message }));
 }

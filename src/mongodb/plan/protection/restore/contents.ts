@@ -1,5 +1,6 @@
 /** What can surprise after a restore: documents that expire at once, users that return or stay out, and unprotected writes. */
 
+import type { UndeclaredUser } from '../../changes/users/undeclared.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
@@ -12,9 +13,11 @@ import { awaitsResume, isUnreachable } from './members.ts';
 import { continuationObstacle } from './origin.ts';
 import { type Returning, returningUsers, systemUserNames, userName } from './returningUsers.ts';
 import { formatTime, selects } from './source.ts';
+import { transformNotes } from './transform.ts';
 import type { AcceptedRestore, ActiveRestore } from './types.ts';
 
-type Request = Returning & Pick<ActiveRestore, 'pauseExpiry' | 'pausesByDefault' | 'hasTtls'>;
+type Request = Returning &
+  Pick<ActiveRestore, 'pauseExpiry' | 'pausesByDefault' | 'hasTtls' | 'transform' | 'transformed'>;
 
 const SHOWN = 10;
 
@@ -86,6 +89,19 @@ function userNotes(state: State, request: Request, planned: boolean): readonly s
   ].filter((note) => note !== false);
 }
 
+/** For the plan: the target's own users that another database's data does not have. */
+export function lostUserNotes(
+  state: State,
+  request: Returning,
+  undeclared: readonly UndeclaredUser[],
+): readonly string[] {
+  if (undeclared.length === 0 || !returningUsers(state, request).isForeign) return [];
+  const names = listed([...new Set(undeclared.map(({ name }) => name))], false);
+  return [
+    `these users of the database have no MongoDBUser, and are removed: ${names}; to keep one, declare it first`,
+  ];
+}
+
 function laterTimeNotes(state: State, { source, time }: Request): readonly string[] {
   const end = source?.restorableUntil ?? 0;
   const isUncertainAfter = source?.latest !== undefined && source.latest.time > Math.max(end, time ?? 0);
@@ -98,6 +114,7 @@ function laterTimeNotes(state: State, { source, time }: Request): readonly strin
 
 /** `planned`: for the plan, and not for the result. */
 export const contentNotes = (state: State, request: Request, planned = false): readonly string[] => [
+  ...transformNotes(state, request),
   ...ttlNotes(state, request, planned),
   ...userNotes(state, request, planned),
   ...laterTimeNotes(state, request),

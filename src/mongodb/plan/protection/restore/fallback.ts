@@ -47,7 +47,9 @@ export function preparedSource(state: State, request: RestoreRequest): SourceInU
   const failed = skipped.filter(({ cause }) => cause !== undefined);
   // A lack of disk space is no fault of a source.
   const failure = measuredReplay(preparation) === 0 && preparationFailure(preparation);
-  if (failure) failed.push({ backup, storage, message: failure.message, cause: failure.cause ?? UNRELATED });
+  // Nor is a failed transform, which would fail on the same data from any storage.
+  if (failure && failure.cause?.code !== 'TransformFailed')
+    failed.push({ backup, storage, message: failure.message, cause: failure.cause ?? UNRELATED });
   const fields = request.choices?.find((choice) => choice.backup === backup)?.fields;
   const isKept = Boolean(preparation.readyAt) && sourceProblem({ ...request, ...fields }) === null;
   return { backup, skipped, failed, isKept };

@@ -1,6 +1,7 @@
 /** Whether the archive can continue across a restore, and from where. */
 
 import { databaseOf } from '../../../../protocol/backupDirectory.ts';
+import { TRANSFORMED } from '../../../../protocol/recovery.ts';
 import type { State } from '../../core/inputs/state.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { destinationNames } from '../backup/destinations.ts';
@@ -14,11 +15,14 @@ export const isOwnData = ({ backupPrefix }: State, { prefix }: RestoreSource): b
   databaseOf(prefix) === databaseOf(backupPrefix);
 
 /** Why the writes after a full restore can be restored only from a new snapshot; null if they need none. */
-export function continuationObstacle(input: PlannerInput, { source }: AcceptedRestore): string | null {
+export function continuationObstacle(
+  input: PlannerInput,
+  { source, transform }: AcceptedRestore,
+): string | null {
   if (source && !source.continuous) return `backup ${source.name} is not a snapshot of a recovery window`;
   // The other database's retention would have to keep it.
   if (source && !isOwnData(input.state, source)) return `backup ${source.name} belongs to another database`;
-  return null;
+  return transform === undefined ? null : TRANSFORMED;
 }
 
 /**

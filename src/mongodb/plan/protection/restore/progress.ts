@@ -293,6 +293,7 @@ function rollBack(input: PlannerInput, restore: ActiveRestore, failure: RestoreO
       failure,
       source,
       time: null,
+      transform: undefined,
       dropOnly: false,
       clusterSettings: undefined,
       restoredSettings: undefined,

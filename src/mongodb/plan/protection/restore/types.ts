@@ -12,10 +12,11 @@ import type { Restore } from '../../../../model/kinds/restore.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { Omissions } from '../../../../model/kinds/restoreOmissions.ts';
 import type { RevertResult } from '../../../../model/kinds/revert.ts';
+import type { Transform } from '../../../../model/kinds/transform.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
-import type { IndexName } from '../../../../protocol/recovery.ts';
+import type { IndexName, Transformed } from '../../../../protocol/recovery.ts';
 import type { AppliedUser } from '../../changes/users/types.ts';
 import type { JobRecord } from '../../core/jobRecord.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
@@ -112,6 +113,7 @@ export interface RestoreRequest {
   readonly access?: KnownAccess;
   /** The user has asked for every user of the backup, also for the revoked ones. */
   readonly allUsers?: true;
+  readonly transform?: Transform | undefined;
   readonly skipChecks?: boolean;
   readonly pauseExpiry?: boolean;
   /** `pauseExpiry` is the default of a clone, so the pause ends by itself if the restored data has no TTL. */
@@ -308,6 +310,7 @@ export interface ActiveRestore extends AcceptedRestore, StoredName {
   readonly unverified?: string;
   /** The indexes that a shard was still building at the target time. Other shards may have finished them. */
   readonly unfinishedIndexes?: readonly IndexName[];
+  readonly transformed?: Transformed;
   readonly oplogFile?: OplogFileUse;
   readonly replay?: Replay;
   /** The damage that this stage's check has found in the stored files. */

@@ -222,8 +222,8 @@ function otherSources({ state, desired }: PlannerInput): readonly Remedy[] {
   const correct = manual(
     'correct the cause, or clone an earlier time or another backup; after a change of the spec, the storage or its Secrets, Belay restores spec.dataSource again',
   );
-  // The remedy's command has no option for this.
-  if (namespace !== desired.namespace) return [correct];
+  // The remedy's command has no option for these, and must not restore the data without its transform.
+  if (namespace !== desired.namespace || source.transform !== undefined) return [correct];
   const restore: Remedy = {
     action: 'RestoreBackup',
     backup,

@@ -1,6 +1,7 @@
 /** Effects that start and remove the agents' jobs for a snapshot restore. */
 
 import { BelayError, check } from '../../../../../base/error.ts';
+import { definedFields } from '../../../../../base/records.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { readProblemOf } from '../../../../../model/kinds/storageTypes.ts';
 import { JOURNAL_COMPRESSOR } from '../../../../../model/mongodb/serverOptions.ts';
@@ -112,7 +113,8 @@ async function jobOf(work: Work, target: MemberState): Promise<RecoveryJob> {
   const seed = { config, term: epoch, at: startedAt, ...(cluster && { cluster }) };
   const allFilesReason = allFilesReasonOf(work, source);
   const directory = preparedDirectory(preparation);
-  return { kind: 'directory', ...recovery, directory, seed, ...(allFilesReason && { allFilesReason }) };
+  const { transform } = request;
+  return { kind: 'directory', ...recovery, directory, seed, ...definedFields({ allFilesReason, transform }) };
 }
 
 /** A missing storage or secret fails the step permanently. */

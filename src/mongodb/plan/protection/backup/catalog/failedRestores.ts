@@ -49,7 +49,7 @@ export function adviceAfter(
   const { cause = UNKNOWN } = status;
   if (cause.code === 'OplogDamaged' || cause.code === 'OplogMissing')
     return 'restore to an earlier time, or from a later backup';
-  if (cause.code === 'Unrelated' || cause.code === 'RepositoryDamaged') return null;
+  if (['Unrelated', 'RepositoryDamaged', 'TransformFailed'].includes(cause.code)) return null;
   if (cause.inSharedFiles)
     return 'other snapshots on this storage may need the same files. The next snapshot reads them all; then restore from a backup that is not marked Damaged';
   if (cause.code === 'Unknown' || !isFullTest(spec))

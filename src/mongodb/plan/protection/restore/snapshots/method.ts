@@ -1,5 +1,6 @@
 /** Checks the restore of a snapshot, decides which members have the disk space and memory to prepare its data, and orders its stages. */
 
+import { belay } from '../../../../../base/commandLine.ts';
 import { err, ok, type Result } from '../../../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
 import { seriesOf } from '../../../../../model/index.ts';
@@ -218,7 +219,7 @@ function strategy(
 
 function versionProblem(
   source: RestoreSource,
-  { name, version, sharded }: Desired,
+  { namespace, name, version, sharded }: Desired,
   state: State,
 ): string | null {
   const versions = state.members.map((member) => member.deployedVersion ?? version);
@@ -229,9 +230,13 @@ function versionProblem(
   const other = versions.find(
     (v) => compareSeries(v, source.version) < 0 || !['same', 'next'].includes(upgradeStep(source.fcv, v)),
   );
-  return other === undefined
-    ? null
-    : `snapshot ${source.name} is of MongoDB ${source.version} with feature compatibility version ${source.fcv}, which ${other} of ${name} cannot open; ${clone}`;
+  if (other === undefined) return null;
+  const wanted = JSON.stringify({ spec: { version: seriesOf(source.version) } });
+  const upgrade =
+    compareSeries(other, source.version) < 0 && state.phase === 'running' && !state.searchesOwnData
+      ? `upgrade ${name} first with ${belay(namespace, 'patch', 'mongodb', name, '-p', wanted)}, or `
+      : '';
+  return `snapshot ${source.name} is of MongoDB ${source.version} with feature compatibility version ${source.fcv}, which ${other} of ${name} cannot open; ${upgrade}${clone}`;
 }
 
 /** The AutoMerger follows the balancer unless it was set. */

@@ -10,6 +10,7 @@ import { previewRestore } from '../../../preview/restore.ts';
 import { acceptRestore } from '../accept.ts';
 import { openingPending } from '../members.ts';
 import { restoreStatus } from '../status.ts';
+import { transformProblem } from '../transform.ts';
 import type { ActiveRestore, Preparation, RestoreRequest, RestoreSource } from '../types.ts';
 import { preparationNotes, replayNotes } from './method.ts';
 import { preparedDirectory, requestIdOf } from './preparation.ts';
@@ -147,6 +148,26 @@ test.each([
   expect(members.map(({ data }) => data?.directory)).toEqual([epoch + 1, epoch + 1, epoch]);
 });
 
+const transform = [{ collection: 'shop.sessions', drop: true }] as const;
+
+test('data whose agent has not confirmed the transform is never opened', () => {
+  const f = new Fixture({ transform });
+  f.next();
+  f.report(ALL);
+  expect(f.next()).not.toContain('beginRestore');
+  expect(f.status.message).toMatch(/has not run the transform.*no data was changed/);
+});
+
+test('a transform is refused for an older agent, a logical backup and a sharded cluster', () => {
+  const f = new Fixture({ transform });
+  f.facts([1], { features: [] });
+  expect(f.preview()).toContain('cannot transform restored data; upgrade it');
+  const { snapshot: _, ...logical } = SOURCE;
+  expect(new Fixture({ transform, source: logical }).preview()).toContain('is not a snapshot');
+  const replicaSets = [{ name: 'orders-0', shardIndex: 0 }];
+  expect(transformProblem({ ...SOURCE, replicaSets })).toContain('sharded cluster');
+});
+
 test('a restore does not wait for a member that has lost its volume', () => {
   const f = new Fixture();
   f.next();
@@ -234,7 +255,7 @@ test.each([
   [
     { source: { ...SOURCE, version: '8.3.1' } },
     {},
-    'cannot open; clone it into a database with version "8.3"',
+    `first with belay patch mongodb orders -p '{"spec":{"version":"8.3"}}' -n default, or clone it into a database with version "8.3"`,
   ],
   [{ source: { ...SOURCE, version: '7.0.1', fcv: '6.0' } }, {}, 'cannot open'],
   [{ source: { ...SOURCE, version: '7.0.1', fcv: '7.0' } }, {}, 'prepareData openSnapshot'],

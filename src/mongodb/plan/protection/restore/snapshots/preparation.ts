@@ -16,6 +16,7 @@ import {
   type IndexName,
   RECOVERY_STAGES,
   type RecoveryReport,
+  type Transformed,
 } from '../../../../../protocol/recovery.ts';
 import { type JobState, jobState, progressText, recoveryOf } from '../../../core/agentJob.ts';
 import type { MemberView } from '../../../core/interpret.ts';
@@ -224,6 +225,13 @@ function followMember(
     if (entry.state === 'ready') return entry;
     return job.overdue ? leftOut('its agent is not connected') : { ...known, silentSince: job.since };
   }
+  if (
+    job.kind === 'succeeded' &&
+    preparation.request.transform &&
+    !preparation.checkOnly &&
+    !job.report.transformed
+  )
+    return leftOut('its agent has not run the transform; upgrade it');
   if (job.kind === 'succeeded') return { ...known, state: 'ready', position: job.report.position ?? '' };
   if (job.kind === 'failed') {
     const report = reportOf(preparation, view);
@@ -345,6 +353,9 @@ export function preparationPending(input: PlannerInput, preparation: Preparation
 /** Why the prepared data gets no continuation; undefined if nothing in it prevents one. */
 export const alterationOf = (input: PlannerInput, preparation: Preparation): string | undefined =>
   readyViews(input, preparation).flatMap((view) => reportOf(preparation, view)?.altered ?? [])[0];
+
+export const transformedOf = (input: PlannerInput, preparation: Preparation): Transformed | undefined =>
+  readyViews(input, preparation).flatMap((view) => reportOf(preparation, view)?.transformed ?? [])[0];
 
 export function unfinishedIndexesOf(input: PlannerInput, preparation: Preparation): readonly IndexName[] {
   const all = readyViews(input, preparation).flatMap(

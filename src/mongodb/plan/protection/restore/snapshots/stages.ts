@@ -17,6 +17,7 @@ import {
   preparationWarnings,
   replayOf,
   startPreparation,
+  transformedOf,
   unfinishedIndexesOf,
 } from './preparation.ts';
 
@@ -34,10 +35,12 @@ function switchToPrepared(input: PlannerInput, restore: ActiveRestore): State {
   const unfinishedIndexes = preparation === undefined ? [] : unfinishedIndexesOf(input, preparation);
   const oplogFile = preparation && oplogFileOf(input, preparation);
   const replay = preparation && replayOf(input, preparation);
+  const transformed = preparation && transformedOf(input, preparation);
   return withActive(switchData(input, restore, preparation), {
     warnings,
     ...(oplogFile && { oplogFile }),
     ...(replay && { replay }),
+    ...(transformed && { transformed }),
     ...(unfinishedIndexes.length > 0 && { unfinishedIndexes }),
   });
 }
