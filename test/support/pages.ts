@@ -24,9 +24,9 @@ export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
 );
 /** Its commands need damage, so test/real/control-plane/disaster-recovery.test.ts runs them. */
 export const DISASTER_RECOVERY = 'docs/tasks/disaster-recovery.md';
-/** Their commands need an external replica set, so test/real/manual/adoption.test.ts runs them. */
-export const [WATCH, ADOPT] = ['docs/tasks/watch.md', 'docs/tasks/adopt.md'] as const;
-/** Its commands need an external replica set, so test/real/manual/backups-only.test.ts runs them. */
+/** Its commands need an external replica set, so test/real/manual/adoption.test.ts runs them. */
+export const ADOPT = 'docs/tasks/adopt.md';
+/** Its commands need an external replica set, so backups-only.test.ts and adoption.test.ts in test/real/manual run them. */
 export const BACKUPS_ONLY = 'docs/tasks/backups-only.md';
 /** It ends on a new installation, so test/real/manual/docs.test.ts has a test of its own for it. */
 export const RESTORE = 'docs/tasks/restore.md';

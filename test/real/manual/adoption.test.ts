@@ -8,7 +8,7 @@ import { APP, ExternalSet, MONITOR } from '../../support/external/replicaSet.ts'
 import { commandsOf } from '../../support/markdown.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { createNetwork, isolated } from '../../support/namespaces.ts';
-import { ADOPT, expectCommandsToRun, read, WATCH } from '../../support/pages.ts';
+import { ADOPT, BACKUPS_ONLY, expectCommandsToRun, read } from '../../support/pages.ts';
 import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -18,8 +18,9 @@ let home: string;
 
 /** Runs the page's commands that start with these words, with the page's variable and the set's ports. */
 async function follow(page: string, ...starts: readonly string[]): Promise<void> {
+  const part = page === BACKUPS_ONLY ? read(page).split('## Only watch the set')[1]! : read(page);
   // adopt-standalone.test.ts runs the commands for a standalone server.
-  const [variable, ...commands] = commandsOf(read(page)).filter(({ text }) => !/shop|root:/.test(text));
+  const [variable, ...commands] = commandsOf(part).filter(({ text }) => !/shop|root:/.test(text));
   const exported = String(variable?.text)
     .replace(/db(\d):27017/g, (_, number) => set.member(number - 1).host)
     .replace('PASSWORD', MONITOR.pwd);
@@ -58,7 +59,7 @@ isolated('the pages on watching and adopting', import.meta.filename, () => {
 
   test('watching the set and deleting the database change nothing', async () => {
     const before = await set.config();
-    await follow(WATCH, 'adopt orders');
+    await follow(BACKUPS_ONLY, 'adopt orders');
     await stack.run('delete', 'mongodb', 'orders', '--yes');
     expect(await set.config()).toEqual(before);
   });

@@ -28,7 +28,6 @@ import {
   SITES_TUTORIAL,
   STANDALONE_TUTORIAL,
   UPGRADE_MONGODB,
-  WATCH,
 } from '../../support/pages.ts';
 
 const runnable = PAGES.filter((page) => commandsOf(read(page)).some(({ text }) => isRun(text)));
@@ -39,7 +38,6 @@ test.for(
       ![
         'README.md',
         DISASTER_RECOVERY,
-        WATCH,
         ADOPT,
         BACKUPS_ONLY,
         BREAK_IN,
