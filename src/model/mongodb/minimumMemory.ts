@@ -1,4 +1,4 @@
-/** The smallest memory limits at which ordinary writes do not stall a process. docs/benchmarks.md has the measurements. */
+/** The smallest memory limits at which ordinary writes do not stall a process. docs/development/measurements.md has the figures. */
 import { type Bytes, GIB, MIB } from '../../base/units.ts';
 
 type Minimums = Readonly<Record<'mongod' | 'mongos', Bytes>>;
