@@ -42,14 +42,19 @@ function filesOfShare(given: string | true): readonly TestFile[] {
   if (!Number.isInteger(share) || share < 1 || share > SHARES)
     program.error(`the share must be from 1 to ${SHARES}`);
   console.log(`npm test, the core and share ${share} of ${SHARES}`);
-  const files = ciFiles(testFiles(), share);
+  return ciFiles(testFiles(), share);
+}
+
+function runnable(files: readonly TestFile[]): readonly TestFile[] {
   if (!process.env['BELAY_WITHOUT_CGROUP_V1']) return files;
-  console.log('without the tests of Kubernetes, Compose and slow disks, which need cgroup v1');
-  return files.filter(({ suite, tags }) => suite !== 'kubernetes' && !tags.includes('compose'));
+  console.log('without the tests of Kubernetes, the image, Compose and slow disks, which need cgroup v1');
+  return files.filter(
+    ({ suite, tags }) => suite !== 'kubernetes' && suite !== 'image' && !tags.includes('compose'),
+  );
 }
 
 function selectedFiles(): TestFile[] {
-  const files = (options.ci === undefined ? testFiles() : filesOfShare(options.ci))
+  const files = runnable(options.ci === undefined ? testFiles() : filesOfShare(options.ci))
     .filter(({ tags }) => options.tag?.some((tag) => tags.includes(tag)) ?? true)
     .filter(({ id }) => program.args.length === 0 || program.args.some((text) => id.includes(text)));
   if (files.length === 0) program.error(`no test file matches ${process.argv.slice(2).join(' ')}`);
