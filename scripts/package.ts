@@ -6,7 +6,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { create } from 'tar';
 import pkg from '../package.json' with { type: 'json' };
-import { ARCHITECTURES, buildPackage, isArchitecture, stage } from './package/linux.ts';
+import { ARCHITECTURES, type Architecture, buildPackage, isArchitecture, stage } from './package/linux.ts';
 import { sbom } from './package/sbom.ts';
 
 function fail(message: string): never {
@@ -16,25 +16,30 @@ function fail(message: string): never {
   process.exit(2);
 }
 
-function options(): { readonly arch: string; readonly out: string; readonly revision: string } {
+function options(): { readonly arch: readonly string[]; readonly out: string; readonly revision: string } {
   const text = (value: string) => ({ type: 'string', default: value }) as const;
+  const arch = { type: 'string', multiple: true, default: Object.keys(ARCHITECTURES) } as const;
   try {
-    return parseArgs({ options: { arch: text(process.arch), out: text('artifacts'), revision: text('1') } })
-      .values;
+    return parseArgs({ options: { arch, out: text('artifacts'), revision: text('1') } }).values;
   } catch (error) {
     return fail((error as Error).message);
   }
 }
 
-const { arch, out, revision } = options();
-if (!isArchitecture(arch)) fail(`--arch must be ${Object.keys(ARCHITECTURES).join(' or ')}`);
+const { arch: architectures, out, revision } = options();
+if (!architectures.every(isArchitecture)) fail(`--arch must be ${Object.keys(ARCHITECTURES).join(' or ')}`);
 if (!/^[1-9]\d*$/.test(revision)) fail('--revision must be a positive integer');
 const { version } = pkg;
 if (!fs.readFileSync('packaging/helm/belay/Chart.yaml', 'utf8').includes(`\nversion: ${version}\n`))
   fail('the chart does not have the version of package.json; run npm run generate');
 
-const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'belay-package-'));
-try {
+const sums = path.join(out, 'SHA256SUMS');
+/** The files of an earlier run, as for the other processor, stay listed. */
+const listed = (): readonly string[] =>
+  fs.existsSync(sums) ? (fs.readFileSync(sums, 'utf8').match(/(?<=^\w{64} {2}).+/gm) ?? []) : [];
+
+/** Builds the files for one processor in `scratch`, and copies them to the output directory. */
+async function build(arch: Architecture, scratch: string): Promise<void> {
   const { tarball, root } = stage(scratch, arch);
   const chart = path.join(scratch, `belay-chart-${version}.tgz`);
   await create({ file: chart, cwd: path.join(root, 'packaging/helm'), gzip: true, portable: true }, [
@@ -47,14 +52,9 @@ try {
   );
 
   fs.mkdirSync(out, { recursive: true });
-  const sums = path.join(out, 'SHA256SUMS');
-  // The files of an earlier run, as for the other architecture, stay listed.
-  const earlier = fs.existsSync(sums)
-    ? (fs.readFileSync(sums, 'utf8').match(/(?<=^\w{64} {2}).+/gm) ?? [])
-    : [];
   const built = [tarball, ...linux, chart, bom];
   for (const file of built) fs.copyFileSync(file, path.join(out, path.basename(file)));
-  const names = [...new Set([...earlier, ...built.map((file) => path.basename(file))])]
+  const names = [...new Set([...listed(), ...built.map((file) => path.basename(file))])]
     .filter((name) => fs.existsSync(path.join(out, name)))
     .sort();
   const sha256 = (name: string): string =>
@@ -62,7 +62,10 @@ try {
       .update(fs.readFileSync(path.join(out, name)))
       .digest('hex');
   fs.writeFileSync(sums, names.map((name) => `${sha256(name)}  ${name}\n`).join(''));
-  for (const file of [...built, sums]) console.log(path.join(out, path.basename(file)));
-} finally {
-  fs.rmSync(scratch, { recursive: true, force: true });
 }
+
+for (const arch of architectures) {
+  await using scratch = await fs.promises.mkdtempDisposable(path.join(os.tmpdir(), 'belay-package-'));
+  await build(arch, scratch.path);
+}
+for (const name of [...listed(), 'SHA256SUMS']) console.log(path.join(out, name));

@@ -71,7 +71,7 @@ async function open(
 export const readDocument = (url: URL, limit: number, signal: AbortSignal): Promise<string> =>
   text(read(url, limit, signal));
 
-interface Checksum {
+export interface Checksum {
   readonly sha256: string;
   readonly file: string;
 }

@@ -10,6 +10,7 @@ import { hasCode } from '../base/error.ts';
 import { HOUR, MINUTE } from '../base/units.ts';
 import { takeLock } from '../system/lock.ts';
 import { retry } from '../system/retry.ts';
+import { foreignProcessorOf } from './processor.ts';
 import type { InstallJob } from './source.ts';
 
 const BUILDS = '.builds';
@@ -25,6 +26,9 @@ export function isWritable(directory: string): boolean {
     return (error as NodeJS.ErrnoException).code === 'ENOENT' && isWritable(dirname(directory));
   }
 }
+
+/** Whether a build for this host's processor is at the path. `addBuild` replaces one for another processor. */
+export const hasBuild = (path: string): boolean => existsSync(path) && foreignProcessorOf(path) === undefined;
 
 /** Waits for other processes that install this version, so that it is downloaded once. Returns the release function. */
 export async function lockVersion(directory: string, job: Omit<InstallJob, 'target'>): Promise<() => void> {
@@ -48,8 +52,6 @@ export async function addBuild(
   await mkdir(join(directory, BUILDS), { recursive: true });
   await removeAbandoned(directory);
   const link = join(directory, version);
-  // A link whose build was deleted.
-  if (!existsSync(link)) await rm(link, { force: true });
   const build = await mkdtemp(join(directory, BUILDS, `${version}_`));
   const target = join(build, 'root');
   try {
@@ -57,10 +59,12 @@ export async function addBuild(
     await chmod(build, 0o755);
     // The files must reach the disk before the link does.
     await new Promise((resolve) => execFile('sync', ['-f', build], { timeout: MINUTE }, resolve));
+    // A link whose build was deleted, or is for another processor.
+    if (!hasBuild(link)) await rm(link, { force: true });
     await symlink(relative(directory, target), link);
   } catch (error) {
     await rm(build, { recursive: true, force: true, maxRetries: 3 });
-    if (!existsSync(link)) throw error;
+    if (!hasBuild(link)) throw error;
   }
 }
 

@@ -1,5 +1,6 @@
-import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { create } from 'tar';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
 import {
@@ -10,13 +11,16 @@ import {
   startSite,
 } from '../../test/support/agent/site.ts';
 import { DEFAULT_VERSION } from '../model/index.ts';
+import { archiveTargets } from './distributions.ts';
 import { Installer } from './installer.ts';
 import { MONGODB, mongodbInstaller, orderForData } from './mongodb.ts';
-import { PROCESSORS } from './processor.ts';
+import { OWN_PROCESSOR, PROCESSORS } from './processor.ts';
 import { type InstallFlags, preferConda } from './settings.ts';
 import { communitySource, perconaSource } from './vendor.ts';
 
-const NAME = 'mongodb-linux-x86_64-debian12-8.0.5.tgz';
+const NAME = `mongodb-linux-${OWN_PROCESSOR.kernel}-debian12-8.0.5.tgz`;
+const OTHER = OWN_PROCESSOR === PROCESSORS.x64 ? PROCESSORS.arm64 : PROCESSORS.x64;
+const FOREIGN_NAME = NAME.replace(OWN_PROCESSOR.kernel, OTHER.kernel);
 let folder: Scratch;
 let site: Site;
 let cache: string;
@@ -99,7 +103,8 @@ test('abandoned builds and dangling links are removed, installed builds are kept
 test('the probe lists supported server releases and is cached', async () => {
   const names = [
     NAME,
-    'percona-server-mongodb-7.0.40-22-x86_64.noble-minimal.tar.gz',
+    `percona-server-mongodb-7.0.40-22-${OWN_PROCESSOR.kernel}.noble-minimal.tar.gz`,
+    FOREIGN_NAME.replace('8.0.5', '8.0.4'),
     'mongodb-5.0.1.tgz',
     'other-8.0.1.tgz',
   ];
@@ -110,6 +115,42 @@ test('the probe lists supported server releases and is cached', async () => {
   await one.probe();
   expect(one.installable).toEqual(['7.0.40-22', '8.0.5']);
   expect(site.requests).toHaveLength(1);
+});
+
+test('one mirror serves both processors', async () => {
+  site.files.set('/SHA256SUMS', [FOREIGN_NAME, NAME].map((name) => checksumLine(name, archive)).join(''));
+  await installer().install('8.0.5');
+  expect(downloads()).toBe(1);
+});
+
+test("a build for the other processor is refused, and one on a moved volume stays until this host's has arrived", async () => {
+  const header = Buffer.alloc(20);
+  header.write('\x7fELF', 'latin1');
+  header.writeUInt16LE(OTHER.elf, 18);
+  const mongod = join(await installer().install('8.0.5'), 'bin/mongod');
+  writeFileSync(mongod, header);
+  const file = join(folder.path, 'foreign.tgz');
+  await create({ file, cwd: cache, follow: true }, ['8.0.5']);
+  await expect(installer({ archive: file }).install('8.0.5')).rejects.toThrow(
+    `the build is for ${OTHER.kernel}, but this host is ${OWN_PROCESSOR.kernel}`,
+  );
+  expect(readFileSync(mongod)).toEqual(header);
+  await installer().install('8.0.5');
+  expect(readFileSync(mongod, 'utf8')).toContain('db version');
+});
+
+test('an arm64 host is offered the Community releases that exist for it, and no Percona Server', async () => {
+  const names = ['x86_64-debian12-7.0.9', 'x86_64-debian12-8.0.6', 'aarch64-ubuntu2204-8.0.6'];
+  site.files.set('/current.json', releaseList(...names.map((name) => `mongodb-linux-${name}.tgz`)));
+  const { percona, community } = archiveTargets('debian12');
+  const sources = [
+    perconaSource(() => percona, site.url, PROCESSORS.arm64),
+    communitySource(() => community, { list: site.url, archives: site.url }, PROCESSORS.arm64),
+  ];
+  const one = new Installer(MONGODB, [cache], sources);
+  await one.probe();
+  expect(one.installable).toEqual(['8.0.6']);
+  expect(one.problems).toEqual(['vendor (Percona): no archives are published for arm64']);
 });
 
 test('mirror credentials are sent and stay out of errors', async () => {
@@ -157,7 +198,7 @@ test('both vendors offer and install what their sites have', async () => {
     [cache],
     [
       perconaSource(() => ['trixie', 'noble'], site.url, PROCESSORS.x64),
-      communitySource(() => ['debian13', 'debian12'], { list: site.url, archives: site.url }, PROCESSORS.x64),
+      communitySource(() => ['debian13', 'debian12'], { list: site.url, archives: site.url }),
     ],
   );
   await one.probe();
@@ -177,7 +218,7 @@ test('a vendor that cannot be queried offers nothing and gives the reason', asyn
     [cache],
     [
       perconaSource(() => ['trixie', 'noble'], site.url, PROCESSORS.x64),
-      communitySource(() => ['debian13', 'debian12'], { list: site.url, archives: site.url }, PROCESSORS.x64),
+      communitySource(() => ['debian13', 'debian12'], { list: site.url, archives: site.url }),
     ],
   );
   await one.probe();

@@ -1,9 +1,9 @@
 /** Installs versions of one piece of software from an ordered list of sources. */
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { asBelayError, BelayError } from '../base/error.ts';
 import { formatDuration, HOUR, MINUTE, type Millis } from '../base/units.ts';
-import { addBuild, isWritable, lockVersion } from './cache.ts';
+import { addBuild, hasBuild, isWritable, lockVersion } from './cache.ts';
+import { foreignProcessorOf, OWN_PROCESSOR } from './processor.ts';
 import { type InstallJob, type Software, type Source, UnusableBuild } from './source.ts';
 
 /** The time limit for each stage of an installation, and for each tenth of a download. */
@@ -63,7 +63,7 @@ export class Installer {
   /** Versions that were downloaded and did not run, with the reason. They are neither offered nor downloaded for a while. */
   get unusable(): ReadonlyMap<string, string> {
     for (const [version, { expires }] of this.#unusable)
-      if (expires <= Date.now() || this.directories.some((directory) => existsSync(join(directory, version))))
+      if (expires <= Date.now() || this.directories.some((directory) => hasBuild(join(directory, version))))
         this.#unusable.delete(version);
     return new Map([...this.#unusable].map(([version, { problem }]) => [version, problem]));
   }
@@ -164,7 +164,7 @@ export class Installer {
   }
 
   async #cached(version: string): Promise<string | null> {
-    const path = this.directories.map((directory) => join(directory, version)).find(existsSync);
+    const path = this.directories.map((directory) => join(directory, version)).find(hasBuild);
     if (path === undefined) return null;
     // A member may be running from it, so a build that fails the check is never replaced automatically.
     await this.#software.verify(path, version).catch((error: unknown) => {
@@ -188,6 +188,9 @@ export class Installer {
         await addBuild(directory, job.version, async (target) => {
           await source.install({ ...job, target });
           job.progress('verifying');
+          const foreign = foreignProcessorOf(target);
+          if (foreign !== undefined)
+            throw new Error(`the build is for ${foreign.kernel}, but this host is ${OWN_PROCESSOR.kernel}`);
           await this.#software.verify(target, job.version);
         });
         return join(directory, job.version);

@@ -4,13 +4,14 @@ import { basename } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { usage } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
-import { installArchive, readChecksums } from './archive.ts';
+import { type Checksum, installArchive, readChecksums } from './archive.ts';
+import { isForeignArchive, OWN_PROCESSOR } from './processor.ts';
 import type { Source } from './source.ts';
 
 /** The version in an archive's file name; undefined for other files. */
 type VersionOf = (file: string) => string | undefined;
 
-/** A directory or URL with release archives and a `SHA256SUMS` file, which is also its index. */
+/** A directory or URL with release archives and a `SHA256SUMS` file, which is also its index. It can serve both processors. */
 export function mirrorSource(location: string, versionOf: VersionOf): Source {
   const base = location.includes('://') ? URL.parse(location) : pathToFileURL(location);
   if (base === null || !['http:', 'https:', 'file:'].includes(base.protocol) || base.search !== '')
@@ -20,18 +21,22 @@ export function mirrorSource(location: string, versionOf: VersionOf): Source {
     );
   if (!base.pathname.endsWith('/')) base.pathname += '/';
   const index = new URL('SHA256SUMS', base);
+  const archives = async (signal: AbortSignal): Promise<readonly Checksum[]> =>
+    (await readChecksums(index, signal)).filter(({ file }) => !isForeignArchive(file));
   return {
     name: 'mirror',
     maxAge: 20 * SECOND,
-    versions: async (signal) =>
-      (await readChecksums(index, signal)).flatMap(({ file }) => versionOf(file) ?? []),
+    versions: async (signal) => (await archives(signal)).flatMap(({ file }) => versionOf(file) ?? []),
     install: async (job) => {
-      const [entry, other] = (await readChecksums(index, job.signal)).filter(
+      const [entry, other] = (await archives(job.signal)).filter(
         ({ file }) => versionOf(file) === job.version,
       );
-      if (entry === undefined) throw new Error(`SHA256SUMS lists no archive of ${job.version}`);
+      if (entry === undefined)
+        throw new Error(`SHA256SUMS lists no archive of ${job.version} for ${OWN_PROCESSOR.kernel}`);
       if (other !== undefined)
-        throw new Error(`SHA256SUMS lists both ${entry.file} and ${other.file}; use one mirror per platform`);
+        throw new Error(
+          `SHA256SUMS lists both ${entry.file} and ${other.file}; use one mirror per distribution`,
+        );
       await installArchive(new URL(encodeURIComponent(entry.file), base), entry.sha256, job);
     },
   };

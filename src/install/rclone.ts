@@ -1,7 +1,7 @@
 /** rclone reaches Azure Blob Storage, Google Cloud Storage and SFTP servers. */
 import { existsSync } from 'node:fs';
 import type { Installer } from './installer.ts';
-import { GO_ARCH, Tool } from './tool.ts';
+import { Tool } from './tool.ts';
 
 export const RCLONE: Tool = new Tool({
   name: 'rclone',
@@ -10,7 +10,7 @@ export const RCLONE: Tool = new Tool({
   cacheVariable: 'BELAY_RCLONE_DIR',
   releases: 'https://github.com/rclone/rclone/releases/download',
   goPackage: 'github.com/rclone/rclone',
-  fileName: new RegExp(`^rclone-v([\\d.]+)-linux-${GO_ARCH}\\.zip$`),
+  fileName: /^rclone-v([\d.]+)-linux-(?:amd64|arm64)\.zip$/,
   // A build from source adds "-DEV".
   versionLine: /^rclone v?([\d.]+)/,
 });

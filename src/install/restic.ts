@@ -1,6 +1,6 @@
 /** restic stores snapshots. */
 import { compareVersions } from '../model/mongodb/series.ts';
-import { GO_ARCH, Tool, type ToolBuild } from './tool.ts';
+import { Tool, type ToolBuild } from './tool.ts';
 
 export type ResticBuild = ToolBuild;
 
@@ -12,7 +12,7 @@ export const RESTIC: Tool = new Tool({
   cacheVariable: 'BELAY_RESTIC_DIR',
   releases: 'https://github.com/restic/restic/releases/download',
   goPackage: 'github.com/restic/restic/cmd/restic',
-  fileName: new RegExp(`^restic_([\\d.]+)_linux_${GO_ARCH}\\.bz2$`),
+  fileName: /^restic_([\d.]+)_linux_(?:amd64|arm64)\.bz2$/,
   versionLine: /^restic (\S+)/,
 });
 

@@ -14,8 +14,6 @@ import { mirrorSource } from './mirror.ts';
 import { chooseSources, directoriesFor, type InstallFlags } from './settings.ts';
 import type { InstallJob, Software, Source } from './source.ts';
 
-export const GO_ARCH: string = process.arch === 'arm64' ? 'arm64' : 'amd64';
-
 /** A program of which Belay runs the best build that it finds. */
 export interface Program<Build extends { readonly version: string }> extends Software {
   /** How to get it if no source offers it. */

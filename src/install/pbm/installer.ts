@@ -11,6 +11,7 @@ import { processEnvironment } from '../../system/environment.ts';
 import { installArchive, published, readChecksums } from '../archive.ts';
 import { goSource } from '../go.ts';
 import { Installer } from '../installer.ts';
+import { OWN_PROCESSOR } from '../processor.ts';
 import { chooseSources, directoriesFor, type InstallFlags } from '../settings.ts';
 import type { InstallJob, Software, Source } from '../source.ts';
 import { findBuild, installBest, type Program } from '../tool.ts';
@@ -71,8 +72,7 @@ export function pbmVendorSource(
 ): Source {
   const locate = async (version: string, signal: AbortSignal): Promise<readonly [URL, string]> => {
     const release = `percona-backup-mongodb-${version}`;
-    const arch = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
-    const url = `${site}/percona-backup-mongodb/${release}/binary/tarball/${release}-${arch}.tar.gz`;
+    const url = `${site}/percona-backup-mongodb/${release}/binary/tarball/${release}-${OWN_PROCESSOR.kernel}.tar.gz`;
     const [{ sha256 }] = await readChecksums(new URL(`${url}.sha256sum`), signal);
     return [new URL(url), sha256];
   };

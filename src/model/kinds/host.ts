@@ -47,6 +47,7 @@ const hostStatus = z.strictObject({
   lastSeen: timestampText().optional().describe('When the agent last reported.'),
   connected: z.boolean().optional().describe('Whether the agent is connected.'),
   os: z.string().optional().describe('Operating system.'),
+  architecture: z.string().optional().describe('Processor architecture: x86_64 or aarch64.'),
   cpus: z.number().optional().describe('Number of CPUs.'),
   memoryBytes: z.number().optional().describe('Memory, in bytes.'),
   diskTotalBytes: z.number().optional().describe('Size of the data disk, in bytes.'),

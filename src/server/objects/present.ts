@@ -108,6 +108,7 @@ export function presentHost(
       lastSeen: new Date(report.seenAt).toISOString(),
       agentVersion: facts.agentVersion,
       os: facts.os,
+      architecture: facts.architecture,
       cpus: facts.cpus,
       memoryBytes: facts.memoryBytes,
       diskTotalBytes: facts.diskTotalBytes,

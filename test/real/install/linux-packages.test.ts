@@ -36,7 +36,9 @@ async function rpm(args: string, program = 'rpm'): Promise<string> {
 }
 
 beforeAll(async () => {
-  await run('flock', ['package.json', 'npm', 'run', 'package', '--', '--out', cwd], { cwd: ROOT });
+  await run('flock', ['package.json', 'npm', 'run', 'package', '--', '--arch', process.arch, '--out', cwd], {
+    cwd: ROOT,
+  });
   await sh(`dpkg-deb --extract ${DEB} deb`);
 }, 4 * LONG);
 afterAll(() => process.env['BELAY_KEEP'] || fs.rmSync(cwd, { recursive: true, force: true }));

@@ -11,7 +11,7 @@ import { openLayout } from '../../../../agent/core/layout.ts';
 import { attempt, succeeds } from '../../../../base/attempt.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import { formatBytes } from '../../../../base/units.ts';
-import { addBuild } from '../../../../install/cache.ts';
+import { addBuild, hasBuild } from '../../../../install/cache.ts';
 import { MONGODB } from '../../../../install/mongodb.ts';
 import { directoriesFor } from '../../../../install/settings.ts';
 import { compareVersions } from '../../../../model/index.ts';
@@ -42,7 +42,7 @@ export async function keepBuilds(
   for (; !signal.aborted; await io.sleep(BUILD_POLL, signal))
     for (const version of attempt(() => versionsInUse(agentDir), [])) {
       const source = path.join(image, version);
-      if (tried.has(version) || !existsSync(source) || existsSync(path.join(buildsIn(agentDir), version)))
+      if (tried.has(version) || !existsSync(source) || hasBuild(path.join(buildsIn(agentDir), version)))
         continue;
       tried.add(version);
       try {
