@@ -103,6 +103,7 @@ const HELP_GROUPS: CommandGroups = {
     'replace',
     'resync',
     'move',
+    'move-data',
     'suspend',
     'resume',
     'force-reconfig',

@@ -8,6 +8,7 @@ import { TLS_MODES } from '../model/kinds/security.ts';
 import { backupFacts } from './backups.ts';
 import { compactionReport } from './compaction.ts';
 import { dataFacts, outsidePart } from './dataDirectory.ts';
+import { dataMoveReport } from './dataMove.ts';
 import { diskFacts } from './disk.ts';
 import { expiryFacts } from './expiry.ts';
 import { exposureFacts, type Horizons, listeningFacts } from './exposure.ts';
@@ -399,6 +400,8 @@ export const memberFacts = object({
   migration: migrationReport.exactOptional(),
   /** The agent's last job of a compaction. */
   compaction: compactionReport.exactOptional(),
+  /** The agent's last move of the volume. */
+  dataMove: dataMoveReport.exactOptional(),
   exposure: exposureFacts.exactOptional(),
   /** Where the process listens. Absent in pods and on Zerops. */
   listening: listeningFacts.exactOptional(),

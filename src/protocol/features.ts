@@ -16,6 +16,7 @@ const LIMITATIONS = {
   lockOut: 'list users or end their connections',
   newAddress: 'move a member from localhost to another address',
   transform: 'transform restored data',
+  dataMove: "move a member's data to another directory",
 } as const;
 
 export type Feature = keyof typeof LIMITATIONS;

@@ -13,6 +13,7 @@ import { linkHistoryFields } from './continuation.ts';
 import { databaseSettingsCommands } from './databaseSettings.ts';
 import { dataCheckCommands } from './dataCheck.ts';
 import { dataDirectoryCommands, dataGoal } from './dataDirectory.ts';
+import { dataMoveCommands } from './dataMove.ts';
 import { diskCommands } from './disk.ts';
 import { expiryCommands, expiryGoal } from './expiry.ts';
 import { type ConfigMember, ownerMarker, type ReplSetConfig } from './facts.ts';
@@ -270,6 +271,7 @@ export const memberCommand = union('kind', {
   setTtls: setTtlsFields,
   ...migrationCommands,
   ...compactionCommands,
+  ...dataMoveCommands,
 });
 export type MemberCommand = z.output<typeof memberCommand>;
 export type CommandOf<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;

@@ -65,6 +65,8 @@ export class MemberCommands {
     if (command.kind === 'compact')
       return this.#check(options).then(() => this.#parts.compaction.start(command));
     if (command.kind === 'stopCompaction') return Promise.resolve(this.#parts.compaction.stop());
+    if (command.kind === 'copyVolume' || command.kind === 'discardVolumeCopy')
+      return Promise.resolve(this.#parts.dataMove.run(command));
     if (command.kind === 'startMove') return Promise.resolve(this.#parts.drain.startMove(command));
     return this.#queue.run(options.stepId, command.kind, async () => {
       await this.#check(options);

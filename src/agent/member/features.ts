@@ -6,6 +6,7 @@ import { BACKUP_DIRECTORY } from '../features/backup/methods.ts';
 import { DataChecks } from '../features/commands/checkData.ts';
 import { MemberCompaction } from '../features/compaction/memberCompaction.ts';
 import { RestoreChecks } from '../features/databaseSettings/check.ts';
+import { DataMove } from '../features/dataMove/dataMove.ts';
 import { MemberMigration } from '../features/migration/memberMigration.ts';
 import { endSamplingOn, removeSamples } from '../features/profiler/members.ts';
 import { MemberExpiry } from '../features/settings/memberExpiry.ts';
@@ -26,6 +27,7 @@ export interface MemberFeatures {
   readonly archivedWrites: ArchivedWrites;
   readonly migration: MemberMigration;
   readonly compaction: MemberCompaction;
+  readonly dataMove: DataMove;
   readonly settings: MemberSettings;
   readonly expiry: MemberExpiry;
   readonly dataChecks: DataChecks;
@@ -75,7 +77,7 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
   const { data, resources } = parts;
   const { supervisor } = parts.process;
   const backups = memberBackups(context, parts);
-  return {
+  const features: MemberFeatures = {
     backups,
     recoveries: new Recoveries({
       ...context,
@@ -92,6 +94,12 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
     archivedWrites: new ArchivedWrites(context.jobs, () => survivorOf(context), context.warningsChanged),
     migration: new MemberMigration(context),
     compaction: new MemberCompaction({ ...context, dataPath: () => dataPathOf(context) }),
+    dataMove: new DataMove({
+      ...context,
+      file: `${paths.folder}/move.json`,
+      folder: () => context.inventory.volumePaths(context.service()?.volumeId ?? '').folder,
+      isBusy: () => features.recoveries.reports.some(({ state }) => state === 'running'),
+    }),
     settings: new MemberSettings({
       ...context,
       supervisor,
@@ -111,6 +119,7 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
       rotated: () => supervisor.tookCertificates(),
     }),
   };
+  return features;
 }
 
 function memberBackups(

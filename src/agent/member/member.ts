@@ -165,6 +165,7 @@ export class Member {
 
   /** Loads the cached configuration and adopts a running process. No control plane is needed. */
   open(): void {
+    this.features.dataMove.open();
     const stored = this.#goal.load();
     if (stored !== null) this.process.shutdownTimeoutMillis = stored.shutdownTimeoutMillis;
     const { sizedMember, paths, clock } = this.#context;
@@ -211,6 +212,7 @@ export class Member {
       ...expiry.facts,
       ...migration.facts,
       ...compaction.facts,
+      ...this.features.dataMove.facts,
       ...supervisor.killed,
       ...supervisor.crash,
       ...(this.#resumingSince !== null && { resumingSince: this.#resumingSince }),
@@ -314,6 +316,7 @@ export class Member {
     else await this.#data.prepare(config, mongod);
     const { mongodHeldBecause } = this.features.backups;
     if (mongodHeldBecause !== undefined) throw new BelayError('PhysicalRestore', mongodHeldBecause);
+    if (await this.features.dataMove.beforeStart(config.restartToken)) this.monitoring.volume.moved();
   }
 
   async #switchData(config: MemberGoalConfig, mongod: string): Promise<void> {
@@ -354,6 +357,7 @@ export class Member {
     const { certificate } = this.features;
     this.#identity.noteRun(supervisor.version);
     supervisor.confirm();
+    this.features.dataMove.confirm();
     // A renewal changes the certificate without changing the config version.
     if (this.#goal.config && certificate.facts) void certificate.refresh(this.#goal.config);
   }

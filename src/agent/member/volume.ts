@@ -66,6 +66,13 @@ export class MemberVolume {
     this.#counted = null;
   }
 
+  /** The volume is on another disk. */
+  moved(): void {
+    this.#reflinks = null;
+    this.expireUsage();
+    this.refresh();
+  }
+
   async #probe(dataPath: string): Promise<void> {
     if (this.#reflinks !== null || this.#probing) return;
     this.#probing = true;

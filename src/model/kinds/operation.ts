@@ -55,6 +55,15 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
       .optional()
       .describe('Collections to compact, "db.collection" or "db.*". By default, all but those of local.'),
   }),
+  z.strictObject({
+    type: z.literal('MoveData').describe(TYPE_TEXT),
+    ...target,
+    member,
+    directory: lineText()
+      .max(4096)
+      .regex(/^\//, 'must be an absolute path, such as /mnt/data')
+      .describe("Existing directory on the member's host that gets its data."),
+  }),
   z.strictObject({ type: z.literal('Switchover').describe(TYPE_TEXT), ...target, member }),
   z.strictObject({
     type: z.literal('RotateUsers').describe(TYPE_TEXT),

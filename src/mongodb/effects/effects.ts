@@ -8,6 +8,7 @@ import { isInfrastructure } from '../plan/core/state.ts';
 import type { Desired, State } from '../plan/core/types.ts';
 import { BALANCER_EFFECTS } from './changes/balancer/steps.ts';
 import { COMPACTION_EFFECTS } from './changes/compaction/steps.ts';
+import { DATA_MOVE_EFFECTS } from './changes/dataMove/steps.ts';
 import { EXPOSURE_EFFECTS } from './changes/exposure/steps.ts';
 import { ROLLOUT_EFFECTS } from './changes/rollout/steps.ts';
 import { SHARD_REMOVAL_EFFECTS } from './changes/shardRemoval/steps.ts';
@@ -36,6 +37,7 @@ const EFFECTS: EffectTable<Step> = {
   ...BACKUP_EFFECTS,
   ...ROLLOUT_EFFECTS,
   ...COMPACTION_EFFECTS,
+  ...DATA_MOVE_EFFECTS,
   ...USER_EFFECTS,
   ...TLS_EFFECTS,
   ...EXPOSURE_EFFECTS,

@@ -4,6 +4,7 @@ import type { OperationType } from '../../model/index.ts';
 import { capabilitiesOf } from '../../model/kinds/platforms.ts';
 import { START_BALANCER, STOP_BALANCER } from './changes/balancer/balancer.ts';
 import { COMPACT } from './changes/compaction/operation.ts';
+import { MOVE_DATA } from './changes/dataMove/operation.ts';
 import { ROTATE_KEYFILE } from './changes/keyfile/keyfile.ts';
 import { RAISE_FCV } from './changes/rollout/fcv.ts';
 import { RESTART } from './changes/rollout/restart.ts';
@@ -49,6 +50,7 @@ const BY_TYPE: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   Move: MOVE,
   Resync: RESYNC,
   Compact: COMPACT,
+  MoveData: MOVE_DATA,
   Switchover: SWITCHOVER,
   RaiseFCV: RAISE_FCV,
   ForceReconfig: FORCE_RECONFIG,

@@ -5,6 +5,7 @@ import { editSpec } from '../../model/remedies/remedy.ts';
 import { planBalancer } from './changes/balancer/balancer.ts';
 import { planClusterAuth } from './changes/clusterAuth/mode.ts';
 import { planCompaction, planCompactionStop } from './changes/compaction/planner.ts';
+import { planCopyDiscard, planDataMove } from './changes/dataMove/planner.ts';
 import { planHorizons } from './changes/exposure/planHorizons.ts';
 import { planExposureObstacles, planRoutes } from './changes/exposure/routes.ts';
 import { planFcv } from './changes/rollout/fcv.ts';
@@ -181,6 +182,7 @@ const CHANGES: readonly Planner[] = [
   planClone,
   planSettings,
   planBalancer,
+  planDataMove,
   planRollout,
   planCompaction,
   planShardRemoval,
@@ -218,6 +220,7 @@ const CONCURRENT: readonly ((input: PlannerInput, others: Plan) => Plan)[] = [
   planProofs,
   planMigrationJob,
   (input, others) => planCompactionStop(input, others, definitionOf),
+  planCopyDiscard,
 ];
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */

@@ -3,6 +3,7 @@
 import type { Millis } from '../../base/units.ts';
 import { BALANCER_STEPS } from './changes/balancer/steps.ts';
 import { COMPACTION_STEPS } from './changes/compaction/steps.ts';
+import { DATA_MOVE_STEPS } from './changes/dataMove/steps.ts';
 import { EXPOSURE_STEPS } from './changes/exposure/steps.ts';
 import { ROLLOUT_STEPS } from './changes/rollout/steps.ts';
 import { SHARD_REMOVAL_STEPS } from './changes/shardRemoval/steps.ts';
@@ -43,6 +44,7 @@ export const STEPS: StepTable<Step> = {
   ...MEMBERSHIP_STEPS,
   ...ROLLOUT_STEPS,
   ...COMPACTION_STEPS,
+  ...DATA_MOVE_STEPS,
   ...USER_STEPS,
   ...TLS_STEPS,
   ...EXPOSURE_STEPS,

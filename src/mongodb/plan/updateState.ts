@@ -6,6 +6,7 @@ import type { OperationFacts } from '../../protocol/facts.ts';
 import { trackBalancer } from './changes/balancer/balancer.ts';
 import { updateClusterAuth } from './changes/clusterAuth/mode.ts';
 import { trackCompaction } from './changes/compaction/operation.ts';
+import { trackDataMove } from './changes/dataMove/operation.ts';
 import { recordSuppliedNames, updateExposure } from './changes/exposure/policy.ts';
 import { updateKeyfile } from './changes/keyfile/keyfile.ts';
 import { updateGoal } from './changes/rollout/goal.ts';
@@ -105,6 +106,7 @@ const UPDATES: readonly StateUpdate[] = [
   trackCollectionRestores,
   updateMigration,
   trackCompaction,
+  trackDataMove,
   updateOperations,
   updateExposure,
   pruneSettingsRetries,

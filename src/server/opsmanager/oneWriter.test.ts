@@ -178,6 +178,7 @@ const OPERATIONS: Readonly<Record<Exclude<OperationType, 'Suspend'>, readonly [o
   Restart: [{}, null],
   Resync: [{ member }, null],
   Compact: [{}, null],
+  MoveData: [{ member, directory: '/mnt/data' }, null],
   Switchover: [{ member }, null],
   RotateUsers: [{}, null],
   RotateKeyfile: [{}, null],

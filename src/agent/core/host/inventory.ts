@@ -10,6 +10,7 @@ import type { OwnerMarker, ServiceFacts } from '../../../protocol/facts.ts';
 import { renameDurablySync } from '../../../system/durable.ts';
 import { makeFolder, readJson, syncFolder, writeJson } from '../../../system/files.ts';
 import { type Layout, OWNER_FILE } from '../layout.ts';
+import { isPartOfMove, movedTo, oldPlace } from './volumeLink.ts';
 
 /** A service without its member config. Contains no secrets. */
 export interface ServiceRecord {
@@ -103,7 +104,9 @@ export class Inventory {
   // ── volumes ────────────────────────────────────────────────────────────────────────────────────────────────────
 
   volumeIds(): readonly string[] {
-    return contentOf(this.#layout.volumes).filter((id) => !isVacant(this.#layout.volume(id).folder));
+    return contentOf(this.#layout.volumes).filter(
+      (id) => !isPartOfMove(id) && !isVacant(this.#layout.volume(id).folder),
+    );
   }
 
   /** Null: no such volume, or one without a readable owner (then `exists`). */
@@ -160,7 +163,11 @@ export class Inventory {
 
   /** Moves the volume out of the way at once, then deletes it; a crash between the two leaves only rubbish. */
   async removeVolume(id: string): Promise<void> {
-    await this.#discard(this.#layout.volume(id).folder, id);
+    const { folder } = this.#layout.volume(id);
+    const target = isId(id) ? movedTo(folder) : null;
+    if (target === null) return this.#discard(folder, id);
+    for (const files of [oldPlace(folder), target].filter(existsSync)) await removeInPlace(files);
+    await rm(folder);
   }
 
   // ── both ───────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -228,7 +235,7 @@ const onOwnDisk = (error: unknown): boolean =>
   ['EXDEV', 'EBUSY'].includes((error as NodeJS.ErrnoException).code ?? '');
 
 /** The owner marker goes last, so that an interrupted deletion can be repeated. A mount point stays, empty. */
-async function removeInPlace(folder: string): Promise<void> {
+export async function removeInPlace(folder: string): Promise<void> {
   const isMarker = (name: string): number => Number(name === OWNER_FILE);
   for (const name of contentOf(folder).sort((a, b) => isMarker(a) - isMarker(b))) {
     await rm(join(folder, name), { recursive: true, force: true });

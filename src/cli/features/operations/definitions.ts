@@ -78,6 +78,15 @@ function memberCommands(program: CliCommand): void {
       'belay move orders orders-2 --avoid db3',
       'belay move orders orders-2 --avoid-domain rack=r1',
     );
+  operation(
+    program,
+    'MoveData',
+    'move-data <name> <member>',
+    "move a member's data to another directory of its host, with one restart",
+    (o) => ({ directory: text(o, 'to') }),
+  )
+    .requiredOption('--to <directory>', "existing directory on the member's host, as an absolute path")
+    .examples('belay move-data orders orders-0 --to /mnt/large');
 }
 
 /** Operations on a whole database. */

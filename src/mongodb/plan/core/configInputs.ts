@@ -216,11 +216,12 @@ export function assignedConfig(
   };
 }
 
-/** The restart token for the member's next config. Only a Restart operation changes it. */
+/** The restart token for the member's next config. Only a Restart or MoveData operation changes it. */
 export function restartToken(state: Pick<State, 'operation'>, member: MemberState | null): string | null {
   const { operation } = state;
-  if (operation?.work.kind === 'Restart' && member !== null && operation.members.includes(member.name))
-    return operation.uid;
+  const work = operation?.work;
+  const restarts = work?.kind === 'Restart' || (work?.kind === 'MoveData' && work.restarts);
+  if (restarts && member !== null && operation?.members.includes(member.name)) return operation.uid;
   return member?.activated?.restartToken ?? null;
 }
 

@@ -10,6 +10,7 @@ import type { OpTime } from '../../../protocol/oplogRanges.ts';
 import type { TtlProgress } from '../../../protocol/recovery.ts';
 import type { BalancerStep } from '../changes/balancer/types.ts';
 import type { CompactionStep } from '../changes/compaction/types.ts';
+import type { DataMoveStep } from '../changes/dataMove/types.ts';
 import type { ExposureStep } from '../changes/exposure/types.ts';
 import type { RolloutStep } from '../changes/rollout/types.ts';
 import type { ShardRemovalStep } from '../changes/shardRemoval/types.ts';
@@ -42,6 +43,7 @@ export type Step =
   | MembershipStep
   | RolloutStep
   | CompactionStep
+  | DataMoveStep
   | UserStep
   | TlsStep
   | ExposureStep
@@ -140,6 +142,7 @@ export type WaitReason =
   | 'NoHostAvailable'
   | 'InitialSync'
   | 'Compacting'
+  | 'CopyingVolume'
   | 'Seeding'
   | 'RepairRetrying'
   | 'WouldLoseMajority'
@@ -297,7 +300,7 @@ export interface BackupPlan {
     | ProofStep
     | RehearsalStep
     | MigrationStep
-    | StepOf<'stopCompaction'>
+    | StepOf<'stopCompaction' | 'discardVolumeCopy'>
   )[];
   /** The other work that queued backups wait for. */
   readonly busy: string | null;

@@ -53,6 +53,7 @@ const OPERATIONS: { readonly [Type in OperationType]: Lister<Type> } = {
   Restore: nothing,
   Restart: nothing,
   Compact: nothing,
+  MoveData: nothing,
   Switchover: nothing,
   RotateUsers: nothing,
   RotateTLS: nothing,

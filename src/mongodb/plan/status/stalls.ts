@@ -123,6 +123,8 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   MovingData: direct(24 * HOUR, check('check the progress of the move with db.currentOp()')),
   UndoAvailable: 'scheduled',
   Compacting: 'scheduled',
+  // The agent ends a copy that makes no progress.
+  CopyingVolume: 'scheduled',
   WaitingForArchive: direct(15 * MINUTE, () => [
     manual('repair the backup storage'),
     editSpec('if it will not return, use another storage', 'spec.backup.storage'),

@@ -49,13 +49,16 @@ function copyFailure({
 }
 
 /** It is started ahead of its pass, so that the hold does not wait for that. */
-class CopyProcess {
+export class CopyProcess {
   readonly child: ChildProcessByStdio<Writable, Readable, null>;
   /** Resolves to the reason. */
   readonly ended: Promise<string>;
   readonly #lines: AsyncIterableIterator<string>;
 
-  constructor(pass: CopyPass, root: string) {
+  readonly #failure: typeof copyFailure;
+
+  constructor(pass: CopyPass, root: string, failure = copyFailure) {
+    this.#failure = failure;
     const args = ['--max-semi-space-size=1', SCRIPT, pass, root];
     this.child = spawn(...endingWithParent(process.execPath, args, 'KILL'), {
       stdio: ['pipe', 'pipe', 'ignore'],
@@ -75,10 +78,10 @@ class CopyProcess {
       const message = attempt((): CopyMessage | null => JSON.parse(line), null);
       if (message === null) break;
       if ('copied' in message) return message.copied;
-      if ('error' in message) throw copyFailure({ message: message.error, code: message.code });
+      if ('error' in message) throw this.#failure({ message: message.error, code: message.code });
       onProgress(message.doneBytes, message.totalBytes);
     }
-    throw copyFailure({ message: await this.ended });
+    throw this.#failure({ message: await this.ended });
   }
 }
 

@@ -386,6 +386,15 @@ function longWorkHold(input: PlannerInput, view: MemberView): Decision | null {
   const members = membersIn(input.all, view.member.replicaSet);
   const { member } = view;
   if (isRouter(member) || !isVoluntary(input, member)) return null;
+  if (
+    view.facts?.dataMove?.state === 'copied' &&
+    view.facts.recoveries?.some(({ state }) => state === 'running')
+  )
+    return wait(
+      'CopyingVolume',
+      `the move of ${member.name} is waiting for a restore or proof on its volume`,
+      member.name,
+    );
   const builds = indexBuildsBefore(input.desired, view, members);
   if (builds !== null)
     return wait('IndexBuildRunning', `the restart of ${member.name} is waiting for ${builds}`, member.name);
@@ -445,6 +454,8 @@ function reloadPurpose(state: State, { activated }: MemberState, reason: Reason)
     return keysOf(state).length > 1 ? 'add the new key on' : 'remove the unused key on';
   if (goal !== null && activated !== null && activated.tlsMode !== goal.tlsMode)
     return `TLS ${activated.tlsMode} → ${goal.tlsMode} on`;
+  if (reason === 'RestartRequested' && state.operation?.work.kind === 'MoveData')
+    return `copy the last changes, and switch to ${state.operation.work.directory} on`;
   return reason === 'RestartRequested' ? 'requested restart of' : 'apply the new configuration to';
 }
 

@@ -37,6 +37,7 @@ import {
   membersOfSet,
   modelFacts,
   updateDatabases,
+  updateFacts,
   withFacts,
   withObserved,
   withOperationDone,
@@ -94,7 +95,8 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     // A restart also loads a certificate that online rotation failed to load.
     onSuccess: (state, step, result) =>
       withoutRetry(withConfigAccepted(state, step, result), 'rotateCertificate', step.member),
-    predict: (model, step) => predictRebound(predictConfigApplied(model, step), step.member),
+    predict: (model, step) =>
+      predictMoved(predictRebound(predictConfigApplied(model, step), step.member), step.member),
     describe: describeRestart,
   },
   upgrade: {
@@ -165,6 +167,12 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     onSuccess: (state, step) => withMember(state, step.member, { oplogSizeMB: step.sizeMB }),
   },
 };
+
+/** A restart completes the move of a volume that has been copied. */
+const predictMoved = (model: Model, member: string): Model =>
+  updateFacts(model, member, ({ dataMove }) =>
+    dataMove?.state === 'copied' ? { dataMove: { ...dataMove, state: 'moved' } } : {},
+  );
 
 /** Members that Belay has restarted and that have not recovered yet. */
 function restartingMembers(state: State): readonly string[] {

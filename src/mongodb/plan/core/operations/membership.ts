@@ -17,6 +17,7 @@ const HOLDS_MEMBERSHIP: Readonly<Record<OperationWork['kind'], boolean>> = {
   ReplaceVolume: false,
   Resync: false,
   Compact: false,
+  MoveData: false,
   Kill: false,
   ForceReconfig: false,
   ResumeExpiry: false,

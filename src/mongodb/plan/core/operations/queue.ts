@@ -30,6 +30,7 @@ const BACKUP_MEMBER_OPERATIONS: readonly string[] = [
   'Resync',
   'Replace',
   'Move',
+  'MoveData',
   'AbortAdoption',
   'ResumeAdoption',
   'ResumeExpiry',

@@ -5,6 +5,7 @@ import type { OperationSpec, OperationType } from '../../../../model/index.ts';
 import type { OpTime } from '../../../../protocol/oplogRanges.ts';
 import type { TtlProgress } from '../../../../protocol/recovery.ts';
 import type { CompactionWork } from '../../changes/compaction/types.ts';
+import type { DataMoveWork } from '../../changes/dataMove/types.ts';
 
 /** An unfinished Operation that targets this cluster. */
 export interface OperationRequest {
@@ -32,6 +33,7 @@ export type OperationWork =
   | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
   | { readonly kind: 'Resync' }
   | CompactionWork
+  | DataMoveWork
   | { readonly kind: 'ResumeExpiry' }
   /** A ResumeExpiry of one restore's collections. `advancedAt`: when it began, or an agent last reported `progress`. */
   | {
