@@ -9,6 +9,7 @@ import { windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
+import { killChild } from '../../support/hosts.ts';
 import { MONGODB_DIR } from '../../support/mongodb.ts';
 import { CONTROL, createNetwork, isolated, onHost } from '../../support/namespaces.ts';
 import { resticEnvironment } from '../../support/restic.ts';
@@ -39,6 +40,22 @@ async function restartUp(...flags: readonly string[]): Promise<void> {
   ]);
   await lineOf(child, PUBLIC_URL);
   stack.server = { ...stack.server, process: child, agentUrl: PUBLIC_URL };
+}
+
+/** At first, the backup directory is only on the first machine. */
+async function startHosts({ seeBackups }: { readonly seeBackups: boolean }): Promise<void> {
+  const hide = [
+    'unshare',
+    '--mount',
+    'sh',
+    '-c',
+    'mount -n -t tmpfs tmpfs "$0" && exec "$@"',
+    `${stack.dir}/backups`,
+  ];
+  for (const host of ['db2', 'db3']) {
+    await killChild(stack.agents.get(host));
+    await stack.startAgent(host, { address: host, prefix: [...onHost(host), ...(seeBackups ? [] : hide)] });
+  }
 }
 
 isolated(
@@ -80,8 +97,7 @@ isolated(
       await restartUp('--public-url', PUBLIC_URL);
       // The next start remembers the URL.
       await restartUp();
-      await stack.startAgent('db3', { address: 'db3', prefix: onHost('db3') });
-      await stack.startAgent('db2', { address: 'db2', prefix: onHost('db2') });
+      await startHosts({ seeBackups: false });
       expect(stack.mongods()).toEqual(pids);
 
       const plan = await stack.belay(['plan', '-f', '-'], JSON.stringify(db.document({ members: 3 })));
@@ -102,6 +118,8 @@ isolated(
 
       await expectRestorableNow(() => db.status());
       expect(await db.status()).toMatchObject({ backup: { restorable: [{}] } });
+      await startHosts({ seeBackups: true });
+      await stack.untilPhase('disk', 'Ready', 'default', 'backupstorages');
       await stack.run('restore', 'create', 'shop', '--time', before, '--yes');
       const ids = await db.withClient((client) => client.db('shop').collection('orders').distinct('_id'));
       expect(ids).toEqual([1]);

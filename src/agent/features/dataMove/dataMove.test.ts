@@ -2,7 +2,7 @@ import * as fs from 'node:fs';
 import os from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { silentLog } from '../../../base/log.ts';
+import { silentLog } from '../../../../test/support/engine/bench.ts';
 import { WorkGroup } from '../../../system/work.ts';
 import { Inventory } from '../../core/host/inventory.ts';
 import { oldPlace, prepareLink, settleLink } from '../../core/host/volumeLink.ts';
