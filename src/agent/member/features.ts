@@ -98,7 +98,7 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
       ...context,
       file: `${paths.folder}/move.json`,
       folder: () => context.inventory.volumePaths(context.service()?.volumeId ?? '').folder,
-      isBusy: () => features.recoveries.reports.some(({ state }) => state === 'running'),
+      whileIdle: (work) => features.recoveries.whileIdle(work),
     }),
     settings: new MemberSettings({
       ...context,

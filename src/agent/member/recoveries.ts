@@ -211,6 +211,18 @@ export class Recoveries {
     return outcome;
   }
 
+  /** Runs `work` while no job uses the volume. Running jobs are interrupted, and the control plane sends them again. */
+  whileIdle(work: () => Promise<void>): Promise<void> {
+    const outcome = this.#commands.then(async () => {
+      const keys = [...this.#store.entries.keys()];
+      const stopped = await Promise.all(keys.map((key) => this.#stop(key, 'the volume was being moved')));
+      if (stopped.includes(false)) throw new Error('a restore or a proof on the volume did not stop');
+      return work();
+    });
+    this.#commands = outcome.catch(() => {});
+    return outcome;
+  }
+
   #endSampling(): Promise<CommandOutcome> {
     return this.#options.endSampling().then(
       () => done(),

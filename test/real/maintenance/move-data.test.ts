@@ -47,11 +47,11 @@ isolated(
       const small = new XfsDisk(`${stack.dir}/small`, 320 * MIB).path;
       expect(await moveTo(`${stack.dir}/unmounted`)).toMatchObject({
         code: 1,
-        err: expect.stringContaining('mount its disk'),
+        out: expect.stringContaining('mount its disk'),
       });
       expect(await moveTo(small)).toMatchObject({
         code: 1,
-        err: expect.stringContaining('choose a larger disk'),
+        out: expect.stringContaining('choose a larger disk'),
       });
       await patiently(() => readdirSync(small)).toEqual([]);
       expect(stack.mongods()).toEqual(pids);
@@ -63,7 +63,7 @@ isolated(
         await patiently(() => globSync(`${large}/*/second.json`)).toHaveLength(1);
         await killChild(stack.agents.get('local'));
         await stack.startAgent('local');
-        expect(await moved).toMatchObject({ code: 1, err: expect.stringContaining('was not moved') });
+        expect(await moved).toMatchObject({ code: 1, out: expect.stringContaining('was not moved') });
         await db.ready();
       });
       await patiently(() => readdirSync(large)).toEqual([]);

@@ -29,7 +29,9 @@ const content = (volume = folder): string => fs.readFileSync(join(volume, 'data/
 
 function openMove(isBusy = false): DataMove {
   const options = { file: join(root, 'move.json'), jobs: new WorkGroup(silentLog), log: silentLog };
-  const move = new DataMove({ ...options, folder: () => folder, changed: () => {}, isBusy: () => isBusy });
+  const whileIdle = (work: () => Promise<void>): Promise<void> =>
+    isBusy ? Promise.reject(new Error('busy')) : work();
+  const move = new DataMove({ ...options, folder: () => folder, changed: () => {}, whileIdle });
   move.open();
   return move;
 }

@@ -37,8 +37,8 @@ interface DataMoveOptions {
   readonly jobs: WorkGroup;
   readonly log: Log;
   readonly changed: () => void;
-  /** Whether another job may be writing to the volume. */
-  readonly isBusy: () => boolean;
+  /** Runs `work` while no other job writes to the volume. */
+  readonly whileIdle: (work: () => Promise<void>) => Promise<void>;
 }
 
 /** Stored before anything is written to the target. */
@@ -127,7 +127,7 @@ export class DataMove {
     if (report?.state !== 'copied' || report.id !== restartToken || record === null) return false;
     this.#set({ state: 'switching', percent: 0 });
     const failure = await this.#options.jobs
-      .run('move of the volume', (signal) => this.#switch(record, signal))
+      .run('move of the volume', (signal) => this.#options.whileIdle(() => this.#switch(record, signal)))
       .then(
         () => '',
         (error: Error) => error.message,
@@ -175,13 +175,8 @@ export class DataMove {
 
   async #switch({ target }: MoveRecord, signal: AbortSignal): Promise<void> {
     const folder = this.#options.folder();
-    const requireIdle = (): void => {
-      if (this.#options.isBusy()) throw new Error('a restore or a proof was using the volume');
-    };
-    requireIdle();
     await this.#copy?.run('second', signal, (percent) => this.#progress(percent));
     signal.throwIfAborted();
-    requireIdle();
     // A source disk that has gone looks like a volume without files.
     const marker = readText(join(folder, OWNER_FILE));
     if (marker === null) throw new Error('the volume went missing during the copy');
