@@ -178,7 +178,7 @@ const OPERATIONS: Readonly<Record<Exclude<OperationType, 'Suspend'>, readonly [o
   Restart: [{}, null],
   Resync: [{ member }, null],
   Compact: [{}, null],
-  MoveData: [{ member, directory: '/mnt/data' }, null],
+  MoveData: [{ member, directory: '/mnt/data' }, 'platform or container'],
   Switchover: [{ member }, null],
   RotateUsers: [{}, null],
   RotateKeyfile: [{}, null],

@@ -16,7 +16,7 @@ async function rename(db: Database): Promise<void> {
 
 isolated('members leave localhost', import.meta.filename, () => {
   beforeAll(async () => {
-    createNetwork({ hosts: [] });
+    createNetwork({ hosts: ['db2'] });
     stack = await Stack.start();
     const small = { shardCount: 1, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
     set = await Database.create(stack, 'set', { type: 'ReplicaSet', members: 3 });

@@ -96,6 +96,23 @@ test('an abandoned copy does not take the place of a volume that goes missing la
   expect(settleLink(folder, target)).toBe('missing');
 });
 
+test('the files behind a linked data directory are copied, and stay', { timeout: 60_000 }, async () => {
+  const own = join(root, 'standalone');
+  fs.renameSync(join(folder, 'data'), own);
+  fs.symlinkSync(own, join(folder, 'data'));
+  const move = openMove();
+  await prepare(move, disk);
+  fs.writeFileSync(join(own, 'a.wt'), 'later');
+  expect(await move.beforeStart('op')).toBe(true);
+  move.confirm();
+  await expect.poll(() => move.facts.dataMove?.message).toContain(`outdated files in ${own}`);
+  expect([fs.realpathSync(join(folder, 'data')), content(), fs.readdirSync(own)]).toEqual([
+    join(target, 'data'),
+    'later',
+    ['a.wt'],
+  ]);
+});
+
 test('the second pass brings changed, new and deleted files', { timeout: 60_000 }, async () => {
   const [copy, { signal }] = [new VolumeCopy(folder, disk, disk), new AbortController()];
   fs.writeFileSync(join(folder, 'data/dropped.wt'), 'x');

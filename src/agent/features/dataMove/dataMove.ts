@@ -47,6 +47,8 @@ interface MoveRecord {
   readonly target: string;
   /** Where the old files are after the switch. Absent once the move has ended. */
   readonly old?: string;
+  /** Where the data directory led, if it was a link. Those files are not Belay's to delete. */
+  readonly linked?: string;
 }
 
 const stagingOf = (target: string): string => `${target}.incoming`;
@@ -147,8 +149,10 @@ export class DataMove {
       await rm(stagingOf(record.target), { recursive: true, force: true }).catch(() => {});
       // The record stays for the next agent's report, but must not lead to another deletion.
       attempt(() => writeJson(this.#options.file, { id: record.id, target: record.target }), undefined);
+      const outdated = record.linked ? `; the outdated files in ${record.linked} are yours to delete` : '';
       const left = failure ? `; delete its old files in ${old} yourself: ${failure}` : '';
-      if (this.#report?.id === record.id) this.#set({ state: 'moved', message: record.target + left });
+      if (this.#report?.id === record.id)
+        this.#set({ state: 'moved', message: record.target + left + outdated });
     });
   }
 
@@ -160,13 +164,18 @@ export class DataMove {
     signal.throwIfAborted();
     const source = realpathSync(folder);
     if (source === target) return this.#set({ state: 'moved', message: target });
-    const record = { id, target, old: linkTarget(folder) === null ? oldPlace(folder) : source };
+    const linked = linkTarget(join(folder, 'data'));
+    const old = linkTarget(folder) === null ? oldPlace(folder) : source;
+    const record = { id, target, old, ...(linked && { linked }) };
     writeJson(file, record);
     this.#record = record;
     prepareLink(folder, target);
     const staging = stagingOf(target);
     await rm(staging, { recursive: true, force: true });
-    this.#copy = (await canRename(source, staging)) ? null : new VolumeCopy(source, staging, directory);
+    this.#copy =
+      linked === null && (await canRename(source, staging))
+        ? null
+        : new VolumeCopy(source, staging, directory);
     if (this.#copy !== null) await mkdir(staging, { mode: 0o700 });
     await this.#copy?.run('first', signal, (percent) => this.#progress(percent));
     signal.throwIfAborted();

@@ -28,7 +28,9 @@ export async function checkTarget(folder: string, directory: string): Promise<st
     throw new Error(`the agent cannot write to ${directory}; run chown ${userInfo().username} on it`);
   if (IN_MEMORY.includes((await statfs(real)).type))
     throw new Error(`${directory} is in memory, so a reboot would lose the data; choose a disk`);
-  const own = await Promise.all([dirname(folder), dirname(dirname(folder))].map((path) => realpath(path)));
+  const own = await Promise.all(
+    [dirname(folder), dirname(dirname(folder)), join(folder, 'data')].map((path) => realpath(path)),
+  );
   for (const parent of [real, ...directoriesAbove(real)])
     if (own.includes(parent) || (await succeeds(stat(join(parent, OWNER_FILE)))))
       throw new Error(

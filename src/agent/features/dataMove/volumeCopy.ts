@@ -15,6 +15,10 @@ import { requireRoom } from './target.ts';
 /** A disk that hangs must not keep the member stopped. */
 const STALL_LIMIT: Millis = 2 * MINUTE;
 
+/** These may be links, as to the files of an adopted standalone server. The copy has plain directories in their place. */
+const DATA_DIRECTORY = /^(data|kept\/\d+)$/;
+const isData = (name: string): boolean => name.startsWith('data/');
+
 type Listing = Pick<CopyOrder, 'directories' | 'files'>;
 
 /** All of a volume except the temporary files of snapshots. */
@@ -25,12 +29,13 @@ async function listVolume(folder: string): Promise<Listing> {
       []) {
       const name = join(parent, entry.name);
       if (name === 'lost+found' || name.startsWith('snapshot-')) continue;
-      if (entry.isSymbolicLink())
+      const isFollowed = entry.isSymbolicLink() && DATA_DIRECTORY.test(name);
+      if (entry.isSymbolicLink() && !isFollowed)
         throw new Error(
           `${join(folder, name)} is a link, which cannot be moved; use belay replace or belay move`,
         );
       if (entry.isFile()) files.push(name);
-      if (!entry.isDirectory()) continue;
+      if (!entry.isDirectory() && !isFollowed) continue;
       directories.push(name);
       await list(name);
     }
@@ -74,6 +79,8 @@ export class VolumeCopy {
       const listing = await listVolume(this.#from);
       if (pass === 'first')
         requireRoom(this.#directory, await spaceOf(this.#staging), await this.#sizeOf(listing));
+      if (this.#listed.some(isData) && !listing.files.some(isData))
+        throw new Error('the data directory went missing during the copy');
       const names = new Set([...listing.directories, ...listing.files]);
       for (const name of this.#listed.filter((each) => !names.has(each)))
         await rm(join(this.files, name), { recursive: true, force: true });

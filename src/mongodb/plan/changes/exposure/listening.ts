@@ -14,5 +14,5 @@ export const listensElsewhere = ({ facts }: MemberView): boolean => facts?.liste
 
 export function elsewhereText({ member, facts }: MemberView): string {
   const addresses = facts?.listening?.instead?.join(', ') || 'loopback only';
-  return `${member.address} is on no interface of host ${member.host}, so ${member.name} listens on ${addresses}`;
+  return `${member.nextAddress ?? member.address} is on no interface of host ${member.host}, so ${member.name} listens on ${addresses}`;
 }
