@@ -50,6 +50,9 @@ const ARGUMENTS: Record<string, string> = {
 /** These connect to another deployment, so only their request is checked here. */
 const INSPECTIONS = ['adopt --dry-run', 'migrate --dry-run'];
 
+/** Only an agent's job can count the selected writes, so this plan creates a Restore that changes no data, and deletes it again. */
+const PREVIEW = 'restore revert --plan';
+
 const contentOf = async ({ api: { store }, files }: RecordRig) => [
   store.writes,
   await store.audit({ limit: 1 }),
@@ -71,7 +74,7 @@ test('no command that only prints or plans writes to the store or a storage', as
   await rig.apply([objectDocument('Host', 'db1', {})], undefined, 'default');
   const before = await contentOf(rig);
   for (const command of ['plan', ...dryRunsOf(buildProgram(''), [])].filter(
-    (each) => !INSPECTIONS.includes(each),
+    (each) => ![...INSPECTIONS, PREVIEW].includes(each),
   )) {
     const given = (ARGUMENTS[command] ?? 'shop').replace('BACKUP', backup);
     const requests: string[] = [];

@@ -117,6 +117,8 @@ class Application {
     };
     const kind = this.isAfterMistake ? rng.below(10) : -1;
     if (kind === 0) {
+      // A document that is created and deleted again is as a wrong delete left it, which a revert cannot tell.
+      if (this.deleted.has(_id)) return;
       if ((await items.deleteOne({ _id })).deletedCount === 0) return;
       this.deleted.add(_id);
       for (const field of FIELDS) wrote(field, null);
@@ -248,7 +250,7 @@ test('a revert is exact to the byte, and so are its undo and the undo of that', 
   );
   const before = await contents('exact');
   const mistake = await new Mistake(servers, 'exact').make(async () => {
-    await items.updateMany({}, { $set: { text: 'X', n: new Double(1), pair: { b: 2, a: 1 } } });
+    await items.updateMany({}, { $set: { text: 'X', n: new Double(1) as never, pair: { b: 2, a: 1 } } });
     await items.updateMany({}, { $unset: { text: '' } });
     await items.deleteOne({ _id: 1 });
     await items.insertOne({ _id: new Double(1) as never });
@@ -268,6 +270,28 @@ test('a revert is exact to the byte, and so are its undo and the undo of that', 
   expect(await contents('exact')).toEqual(before);
   await mistake.end('drop');
   await expect(mistake.end('undo')).rejects.toThrow('was dropped from exact');
+});
+
+test('shifted unique keys, NaN, changed indexes and a clustered collection are taken back, and nothing else of a transaction', async () => {
+  const db = live.db('shifted');
+  await db.createCollection('items', { clusteredIndex: { key: { _id: 1 }, unique: true } });
+  const items = itemsOf('shifted');
+  for (const field of ['n', 'code']) await items.createIndex({ [field]: 1 }, { unique: true });
+  await items.insertMany(range(250).map((_id) => ({ _id, n: _id, code: _id, ratio: 3.14 })));
+  const before = await contents('shifted');
+  const mistake = await new Mistake(servers, 'shifted').make(async () => {
+    await items.dropIndex('code_1');
+    await items.createIndex({ ratio: 1 });
+    await live.withSession((session) =>
+      session.withTransaction(async () => {
+        await items.updateMany({}, { $inc: { n: -1 }, $set: { code: 0, ratio: Number.NaN } }, { session });
+        await db.collection('audit').insertOne({}, { session });
+      }),
+    );
+    await items.insertMany(range(1_200).map((n) => ({ _id: 1_000 + n, n: 1_000 + n })));
+  });
+  await mistake.revert({}, { namespaces: ['shifted.items'] });
+  expect([await contents('shifted'), await db.collection('audit').countDocuments()]).toEqual([before, 1]);
 });
 
 test('a repeated job applies nothing twice, although the application has written the wrong value again', async () => {

@@ -14,6 +14,7 @@ import type { Revert, SelectedWrites } from '../../../model/kinds/revert.ts';
 import type { RevertExample } from '../../../protocol/revert.ts';
 import { getObject, hasKind, listAll } from '../../core/connection/client.ts';
 import { type Context, inform, structured, warn } from '../../core/context.ts';
+import { noChanges } from '../../core/exit.ts';
 import { create, followJob, jobDocument, resultOf, showResult } from '../../core/jobs.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { table } from '../../core/output.ts';
@@ -154,7 +155,8 @@ export async function revert(context: Context, options: Options, database: strin
       context,
       `restores/${earlier.metadata.name} has already taken these writes back; to try its conflicts again, add --name NAME`,
     );
-    return showResult(context, earlier, 'Succeeded');
+    await showResult(context, earlier, 'Succeeded');
+    throw noChanges();
   }
   await runRestore(context, database, `revert ${database} ${JSON.stringify(spec)}`, options, async () => {
     const isReviewed = flag(options, 'plan') || (!flag(options, 'yes') && io.ask !== null);
