@@ -1,5 +1,4 @@
-/** Static checks of the documentation. test/e2e/readme.test.ts and test/real/manual/docs.test.ts run its commands. */
-
+/** Static checks of the documentation. test/real/manual/docs.test.ts runs its commands. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -108,14 +107,6 @@ test('files that a page names exist', () => {
   ).filter(({ file }) => tops.includes(file.split('/')[0] as string));
   expect(named.length).toBeGreaterThan(50);
   expect(named.filter(({ file }) => !there(file))).toEqual([]);
-});
-
-test('the commands under "Start small" in the README are those of pages that tests run', () => {
-  const shown = blocksOf(read('README.md')).filter((b) => b.language === 'sh');
-  const pages = ['docs/tasks/compose.md', 'docs/tasks/backups-only.md'];
-  expect(shown).toHaveLength(pages.length);
-  for (const [index, page] of pages.entries())
-    for (const command of shown[index]!.lines) expect(read(page)).toContain(`$ ${command}`);
 });
 
 test('what the README shows of the demo is in its recording', () => {

@@ -73,7 +73,7 @@ test.each([
   async (prefix, source, bin) => {
     await asUser('npm', 'install', '--prefix', path.join(home, prefix), ...source());
     const output = await asUser(path.join(home, prefix, bin), 'demo', '--once');
-    expect(output).toMatch(/wrote and read/i);
+    expect(output).toMatch(/wrote and read.*every price is back/is);
     expect(output).not.toMatch(/simulator/i);
   },
 );

@@ -36,7 +36,6 @@ test.for(
   runnable.filter(
     (page) =>
       ![
-        'README.md',
         DISASTER_RECOVERY,
         ADOPT,
         BACKUPS_ONLY,

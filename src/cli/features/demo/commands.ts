@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MongoClient } from 'mongodb';
+import { type Db, MongoClient } from 'mongodb';
 import type { ApiObject } from '../../../api/objects.ts';
 import { permanent, usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
@@ -12,6 +12,7 @@ import { formatDuration } from '../../../base/units.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { INSTALL_TIMEOUT, type Installer } from '../../../install/installer.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
+import { obtainRestic } from '../../../install/restic.ts';
 import { type InstallFlags, preferConda } from '../../../install/settings.ts';
 import { blocksOf, nextSteps, nextStepText } from '../../../model/display/summary.ts';
 import { distributionOf } from '../../../model/index.ts';
@@ -28,6 +29,7 @@ import { type Local, offerProfile, simulatedBuilds, startLocal } from '../daemon
 import { mcpInstaller } from '../install/mcpInstaller.ts';
 import { apply } from '../resources/apply.ts';
 import { goalTest } from '../resources/wait.ts';
+import { showRevert } from './mistake.ts';
 
 export interface DemoOptions extends InstallFlags {
   readonly simulate?: boolean;
@@ -104,9 +106,15 @@ async function run(
 
   try {
     installer = options.simulate ? null : mongodbInstaller(preferConda(options, io.env), io.env, scratch);
+    const tools = backupInstallers(options, io.env, scratch);
     const executables = installer
-      ? { installer, backupInstallers: backupInstallers(options, io.env, scratch) }
+      ? { installer, backupInstallers: tools }
       : { binDir: simulatedBuilds(scratch) };
+    // restic is installed while the members start.
+    const restic =
+      installer && options.filename === undefined
+        ? obtainRestic(tools.restic, io.env['PATH'] ?? '').catch((error: Error) => error)
+        : undefined;
     local = await startLocal({
       dataDir: scratch,
       listen: '127.0.0.1:0',
@@ -115,7 +123,13 @@ async function run(
       server: { mcpInstaller: installer && mcpInstaller(options, io.env, scratch) },
     });
     terminal.err(`  control plane         ${local.server.url}   state in a temporary directory`);
-    const created = createDatabases(contextFor(local, terminal, io, ended.signal), options, local, scratch);
+    const created = createDatabases(
+      contextFor(local, terminal, io, ended.signal),
+      options,
+      local,
+      scratch,
+      restic,
+    );
     // After Ctrl-C, the outcome no longer matters.
     created.catch(() => undefined);
     const outcome = await Promise.race([created, stopped]);
@@ -143,6 +157,7 @@ async function createDatabases(
   options: DemoOptions,
   local: Local,
   scratch: string,
+  restic: Promise<unknown> | undefined,
 ): Promise<'created'> {
   const started = Date.now();
   // Without a host, a database would be reported as blocked.
@@ -181,7 +196,11 @@ async function createDatabases(
     terminal.err(`  ${'─'.repeat(58)}`);
     terminal.err(`  Ready in ${formatDuration(Date.now() - started)}`);
     if (ready === null) continue;
-    await writeAndRead(context, ready, scratch);
+    await asApplication(context, ready, scratch, async (db) => {
+      const found = await restic;
+      if (found instanceof Error) terminal.err(`  The demo has no backups: ${found.message}\n`);
+      else if (found) await showRevert(context, ready, db, path.join(scratch, 'backups'));
+    });
     if (!options.once) printNextSteps(context, ready);
   }
   return 'created';
@@ -237,8 +256,13 @@ const appUser = (cluster: ApiObject) => ({
   },
 });
 
-/** Writes and reads a document through the official driver: TLS, SCRAM-SHA-256, majority. */
-async function writeAndRead(context: Context, cluster: ApiObject, scratch: string): Promise<void> {
+/** Writes and reads a document through the official driver, and then runs `work` with that connection. */
+async function asApplication(
+  context: Context,
+  cluster: ApiObject,
+  scratch: string,
+  work: (db: Db) => Promise<void>,
+): Promise<void> {
   const { terminal } = context;
   const { namespace, name } = cluster.metadata;
   const user = appUser(cluster);
@@ -265,6 +289,7 @@ async function writeAndRead(context: Context, cluster: ApiObject, scratch: strin
     terminal.err(
       `  wrote and read { hello: "belay" } with ${connection.tls ? 'TLS, ' : ''}SCRAM-SHA-256, w: majority\n`,
     );
+    await work(client.db('demo'));
   } finally {
     await client.close();
   }
