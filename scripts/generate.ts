@@ -50,7 +50,7 @@ function withSection(text: string, name: string, content: string): string {
   const marker = `<!-- generated: ${name} -->`;
   const begin = text.indexOf(marker);
   const end = text.indexOf(END, begin);
-  if (begin < 0 || end < 0) throw new Error(`ARCHITECTURE.md is missing the markers ${marker} and ${END}`);
+  if (begin < 0 || end < 0) throw new Error(`a page is missing the markers ${marker} and ${END}`);
   return `${text.slice(0, begin + marker.length)}\n${content}\n${text.slice(end)}`;
 }
 
@@ -71,12 +71,13 @@ const json = (value: unknown): string =>
 const UNUSED = { version } as ServerDeps;
 
 const CHART_FILE = 'packaging/helm/belay/Chart.yaml';
+const CODES_FILE = 'docs/reference/codes.md';
 
 const FILES: Readonly<Record<string, () => string>> = {
   'docs/reference/cli.md': cliReference,
   'docs/reference/kinds.md': referenceMarkdown,
   'docs/reference/mongodb-com.md': fieldReference,
-  'docs/reference/problems.md': problemReference,
+  [CODES_FILE]: () => withSection(readFileSync(CODES_FILE, 'utf8'), 'problems', problemReference()),
   'docs/reference/belay.schema.json': () => json(documentJsonSchema()),
   'docs/reference/openapi.json': () =>
     json(

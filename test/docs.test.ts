@@ -152,8 +152,14 @@ function codesInSource(): readonly string[] {
   return [...new Set(codes)].sort();
 }
 
+/** One section of the page of codes. A code can also be in the generated tables, which do not say what to do. */
+const codesUnder = (heading: string): string =>
+  read('docs/reference/codes.md')
+    .split('\n## ')
+    .find((section) => section.startsWith(`${heading}\n`)) ?? '';
+
 test('every error code of the source is explained', () => {
-  const page = read('docs/errors.md');
+  const page = codesUnder('Errors');
   const codes = codesInSource();
   expect(codes.length).toBeGreaterThan(50);
   expect(codes.filter((code) => !page.includes(`| \`${code}\` |`))).toEqual([]);
@@ -168,7 +174,7 @@ function reasonsOf(type: string): readonly string[] {
 }
 
 test.each(['BlockReason', 'WaitReason'])('L3 every %s is explained with what to do', (type) => {
-  const page = read('docs/reasons.md');
+  const page = codesUnder(type === 'BlockReason' ? 'A database is blocked' : 'A database is waiting');
   const reasons = reasonsOf(type);
   expect(reasons.length).toBeGreaterThan(5);
   expect(reasons.filter((reason) => !page.includes(`| \`${reason}\` |`))).toEqual([]);
@@ -177,7 +183,7 @@ test.each(['BlockReason', 'WaitReason'])('L3 every %s is explained with what to 
 test('L3 every reason of a step is listed', () => {
   const reasons = reasonsOf('Reason');
   expect(reasons.length).toBeGreaterThan(5);
-  expect(reasons.filter((reason) => !read('docs/reasons.md').includes(`\`${reason}\``))).toEqual([]);
+  expect(reasons.filter((reason) => !codesUnder('Why a step runs').includes(`\`${reason}\``))).toEqual([]);
 });
 
 test('every variable of the simulator is explained', () => {

@@ -85,7 +85,7 @@ test.each(Object.keys(DATA_RISK))('the remedy %s is documented, and its command 
     name: 'orders',
   });
   expect(command && usageProblem(command, buildProgram('0'))).toBeNull();
-  expect(readFileSync('docs/reasons.md', 'utf8')).toContain(`\`${action}\``);
+  expect(readFileSync('docs/reference/codes.md', 'utf8')).toContain(`\`${action}\``);
 });
 
 const NOT_ON_KUBERNETES = [

@@ -60,8 +60,8 @@ export async function interfacesOf(executable: string): Promise<Interfaces> {
     // test/docs.test.ts ties these tables to the source.
     codes: new Set(
       [
-        ...matches('docs/{errors,reasons,tasks/troubleshooting}.md', /^\|[^|]+/gm),
-        ...matches('docs/reference/problems.md', /^\|.+/gm),
+        ...matches('docs/{reference/codes,tasks/troubleshooting}.md', /^\|[^|]+/gm),
+        ...matches('docs/reference/codes.md', /^\|.+\| (?:info|warning|critical) \|.+/gm),
       ].flatMap((cell) => cell.match(/(?<=`)[A-Z]\w+(?=`)/g) ?? []),
     ),
     grpc: new Set(read('src/**/*.proto').flatMap(protoLines)),
