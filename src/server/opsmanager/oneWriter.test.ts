@@ -173,8 +173,10 @@ test.each(REFUSED)(
 );
 
 const member = 'orders-1';
-/** The fields of a request, and a part of its refusal. Null if it may run. `api.test.ts` covers Suspend. */
-const OPERATIONS: Readonly<Record<Exclude<OperationType, 'Suspend'>, readonly [object, string | null]>> = {
+/** The fields of a request, and a part of its refusal. Null if it may run. `api.test.ts` covers Suspend and Resume. */
+const OPERATIONS: Readonly<
+  Record<Exclude<OperationType, 'Suspend' | 'Resume'>, readonly [object, string | null]>
+> = {
   Restart: [{}, null],
   Resync: [{ member }, null],
   Compact: [{}, null],
@@ -189,7 +191,6 @@ const OPERATIONS: Readonly<Record<Exclude<OperationType, 'Suspend'>, readonly [o
   AcceptDataLoss: [{}, null],
   StartBalancer: [{}, null],
   StopBalancer: [{}, null],
-  Resume: [{}, 'not suspended'],
   Replace: [{ member }, 'delete its pod and claim'],
   Move: [{ member }, 'evict'],
   RotateTLS: [{}, 'update their Secret'],
