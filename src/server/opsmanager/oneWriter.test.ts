@@ -173,7 +173,7 @@ test.each(REFUSED)(
 );
 
 const member = 'orders-1';
-/** The fields of a request, and a part of its refusal. Null if it may run. `api.test.ts` covers Suspend and Resume. */
+/** The fields of a request, and a part of its refusal. Null if it may run. `api.test.ts` covers Suspend, and a Resume has no work here. */
 const OPERATIONS: Readonly<
   Record<Exclude<OperationType, 'Suspend' | 'Resume'>, readonly [object, string | null]>
 > = {
