@@ -24,6 +24,22 @@ function assemble(elements: readonly Uint8Array[]): RawDocument {
 const nested = (type: number, name: string, { bytes }: { readonly bytes: Buffer }): Buffer =>
   Buffer.concat([Buffer.of(type), Buffer.from(`${name}\0`), bytes]);
 
+/** The bytes of a document with these fields. */
+export function encodeFields(fields: readonly RawField[]): Buffer {
+  const size = fields.reduce((sum, { name, value }) => sum + Buffer.byteLength(name) + value.length + 2, 5);
+  const bytes = Buffer.allocUnsafe(size);
+  let at = bytes.writeInt32LE(size);
+  for (const { type, name, value } of fields) {
+    bytes[at++] = type;
+    at += bytes.write(name, at);
+    bytes[at++] = 0;
+    bytes.set(value, at);
+    at += value.length;
+  }
+  bytes[at] = 0;
+  return bytes;
+}
+
 const MAX_REMEMBERED = 255;
 
 /** Remembers the last text of each length. Oplog entries repeat their names, and comparing is several times faster than decoding. */
@@ -64,13 +80,13 @@ export class RawDocument {
   }
 
   static of(fields: readonly RawField[]): RawDocument {
-    return assemble(fields.map(({ type, name, value }) => nested(type, name, { bytes: value })));
+    return new RawDocument(encodeFields(fields));
   }
 
   /** The exact value, with documents as Fields. */
   static decode({ type, value }: RawField): unknown {
     if (type !== DOCUMENT && type !== ARRAY)
-      return BSON.deserialize(assemble([Buffer.of(type), Buffer.from('v\0'), value]).bytes, EXACT)['v'];
+      return BSON.deserialize(encodeFields([{ type, name: 'v', value }]), EXACT)['v'];
     const fields = new RawDocument(value).fields();
     return type === ARRAY ? [...fields.values()] : fields;
   }

@@ -15,7 +15,7 @@ import {
 import { pause } from '../../../../base/clock.ts';
 import { type Bytes, KIB, MIB, type Millis } from '../../../../base/units.ts';
 import { RESTORE_WRITE_TIMEOUT } from '../../../../collections/limits.ts';
-import { RawDocument, type RawField } from '../../../../collections/rawDocument.ts';
+import { encodeFields, RawDocument, type RawField } from '../../../../collections/rawDocument.ts';
 import { keepEmptyTimestamps, rawArray } from '../../../../collections/write.ts';
 import { LOCAL } from '../../../../driver/command.ts';
 import { collectionOf } from '../../../../model/kinds/restoreNames.ts';
@@ -83,7 +83,7 @@ function statementOf({ current, document }: Step): Statement | null {
   return document === undefined ? 'delete' : 'update';
 }
 
-const nest = (name: string, value: Value): Value => documentValue(RawDocument.of([{ ...value, name }]).bytes);
+const nest = (name: string, value: Value): Value => documentValue(encodeFields([{ ...value, name }]));
 const fieldsOf = (document: Document): readonly RawField[] => [...RawDocument.from(document).rawFields()];
 const ONE_DOCUMENT = fieldsOf({ limit: 1 });
 const ARRAY = 4;
@@ -91,10 +91,10 @@ const ARRAY = 4;
 /** Unlike a replacement, the pipeline accepts any field name, and the oplog gets only the difference. */
 function bytesOfStatement(statement: Statement, { item, document }: Step): Buffer {
   const q = { ...nest('_id', nest('$eq', item.id)), name: 'q' };
-  if (document === undefined) return RawDocument.of([q, ...ONE_DOCUMENT]).bytes;
+  if (document === undefined) return encodeFields([q, ...ONE_DOCUMENT]);
   if (statement === 'insert') return document.value;
   const pipeline = nest('0', nest('$replaceWith', nest('$literal', document)));
-  return RawDocument.of([q, { ...pipeline, type: ARRAY, name: 'u' }]).bytes;
+  return encodeFields([q, { ...pipeline, type: ARRAY, name: 'u' }]);
 }
 
 /** A value that would make the document too large is named in `omitted`. */
@@ -117,7 +117,7 @@ function conflictDocument({ namespace, id, refusal }: Item, conflict: Conflict):
     reason: refusal ?? LATER_WRITE,
     ...(omitted.length > 0 && { omitted }),
   };
-  return RawDocument.of([{ ...id, name: 'documentId' }, ...fieldsOf(about), ...fields]).bytes;
+  return encodeFields([{ ...id, name: 'documentId' }, ...fieldsOf(about), ...fields]);
 }
 
 class RefusedWrite extends Error {

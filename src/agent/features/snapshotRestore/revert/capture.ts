@@ -2,12 +2,12 @@
  * Finds out what the selected writes changed. A temporary mongod has the data from just before them, and replays the oplog
  * in batches. The documents of the selected writes are read before and after each batch, so no update operator is interpreted.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { Binary, type Collection, type Document, type MongoClient, MongoServerError } from 'mongodb';
 import { type Bytes, MIB } from '../../../../base/units.ts';
 import { publicNamespace } from '../../../../collections/collectionKind.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
-import { RawDocument } from '../../../../collections/rawDocument.ts';
+import type { RawDocument } from '../../../../collections/rawDocument.ts';
 import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
 import { definitionOf } from '../collections/commands.ts';
 import type { Definition } from '../collections/journal.ts';
@@ -20,7 +20,6 @@ import type { Event, Write } from './writes.ts';
 
 const BATCH_WRITES = 1_000;
 const BATCH_BYTES: Bytes = 2 * MIB;
-const REPLAYED_FIELDS = ['op', 'ns', 'o', 'o2'];
 const LOG = 'belay.changes';
 
 /** The ids keep the rows of each document together, and order the documents by their first selected write. */
@@ -40,13 +39,13 @@ interface CaptureOptions {
   readonly keepsChanges: boolean;
 }
 
-const replayed = (operation: RawDocument): unknown =>
-  new Map(
-    REPLAYED_FIELDS.flatMap((name) => {
-      const field = operation.rawField(name);
-      return field ? [[name, RawDocument.decode(field)] as const] : [];
-    }),
-  );
+/** Leaves out the collection's UUID and the session, which the temporary mongod does not need. */
+const replayed = (operation: RawDocument): Document => ({
+  op: operation.text('op'),
+  ns: operation.text('ns'),
+  o: operation.document('o').fields(),
+  ...(operation.text('op') === 'u' && { o2: operation.document('o2').fields() }),
+});
 
 export class Capture {
   readonly #options: CaptureOptions;
@@ -188,7 +187,7 @@ export class Capture {
 
   async #keep(changes: readonly Change[]): Promise<void> {
     if (this.#rows === 0) await this.#log.createIndex({ key: 1 }, { sparse: true });
-    const keys = changes.map((change) => createHash('sha256').update(keyOf(change)).digest('base64'));
+    const keys = changes.map((change) => hash('sha256', keyOf(change), 'base64'));
     const known = await this.#log.find({ key: { $in: keys } }, { projection: { key: 1 } }).toArray();
     const firstRows = new Map(known.map(({ key, _id }) => [key, _id.first]));
     const rows = changes.flatMap((change, at) => {

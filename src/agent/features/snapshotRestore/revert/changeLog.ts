@@ -5,7 +5,7 @@
 import type { Db, Document } from 'mongodb';
 import { type Bytes, MIB } from '../../../../base/units.ts';
 import { eachDocument } from '../../../../collections/cursor.ts';
-import { RawDocument, type RawField } from '../../../../collections/rawDocument.ts';
+import { encodeFields, RawDocument, type RawField } from '../../../../collections/rawDocument.ts';
 import type { Edit, Value } from './edits.ts';
 
 /** The edits that take back writes to one document. */
@@ -23,14 +23,14 @@ const named = (name: string, value: Value | undefined): RawField[] => (value ? [
 
 function encode({ namespace, id, edits }: Change): Buffer {
   const about = JSON.stringify([namespace, edits.map(({ path, index }) => [path, index])]);
-  return RawDocument.of([
+  return encodeFields([
     ...RawDocument.from({ about }).rawFields(),
     ...named('id', id),
     ...edits.flatMap(({ expected, wanted }, at) => [
       ...named(`e${at}`, expected),
       ...named(`w${at}`, wanted),
     ]),
-  ]).bytes;
+  ]);
 }
 
 function decode(bytes: Buffer): Change {

@@ -4,7 +4,7 @@
  * A mistake turned `{price: 5, tags: [1]}` into `{price: 0, tags: []}`, which gives two edits. If the application has since
  * pushed a tag, `price` returns to 5, and `tags` is a conflict. An array is one value, because a later write can move its elements.
  */
-import { RawDocument, type RawField } from '../../../../collections/rawDocument.ts';
+import { encodeFields, RawDocument, type RawField } from '../../../../collections/rawDocument.ts';
 
 /** Undefined stands for an absent field or document. */
 export type Value = Omit<RawField, 'name'>;
@@ -77,7 +77,12 @@ export function touchesField({ path }: Edit, field: string): boolean {
 function valueAt(parent: Value | undefined, [name, ...rest]: Path): Value | undefined | null {
   if (name === undefined) return parent;
   const fields = fieldsOf(parent);
-  return fields ? valueAt(byName(fields).get(name), rest) : null;
+  return fields
+    ? valueAt(
+        fields.findLast((field) => field.name === name),
+        rest,
+      )
+    : null;
 }
 
 function withEdit(parent: Value | undefined, edit: Edit, depth = 0): Value | undefined {
@@ -89,7 +94,7 @@ function withEdit(parent: Value | undefined, edit: Edit, depth = 0): Value | und
   const replacement = value === undefined ? [] : [{ ...value, name }];
   if (at < 0) fields.splice(edit.index, 0, ...replacement);
   else fields.splice(at, 1, ...replacement);
-  return documentValue(RawDocument.of(fields).bytes);
+  return documentValue(encodeFields(fields));
 }
 
 export interface Decision {

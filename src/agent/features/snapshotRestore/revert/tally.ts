@@ -1,6 +1,6 @@
 /** Counts the selected writes by collection and field, and keeps a few of them as examples. */
 import { BSON } from 'mongodb';
-import { RawDocument } from '../../../../collections/rawDocument.ts';
+import { encodeFields } from '../../../../collections/rawDocument.ts';
 import type { SelectedWrites } from '../../../../model/kinds/revert.ts';
 import { MAX_REVERT_EXAMPLES, type RevertExample } from '../../../../protocol/revert.ts';
 import type { Change } from './changeLog.ts';
@@ -23,7 +23,7 @@ const cut = (text: string): string =>
 
 function textOf(value: Value | undefined): string | null {
   if (value === undefined) return null;
-  const { bytes } = RawDocument.of([{ ...value, name: 'value' }]);
+  const bytes = encodeFields([{ ...value, name: 'value' }]);
   const options = { promoteLongs: false, bsonRegExp: true, validation: { utf8: false } };
   return cut(BSON.EJSON.stringify(BSON.deserialize(bytes, options)['value'] ?? null));
 }
