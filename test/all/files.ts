@@ -11,7 +11,7 @@ export type Suite = (typeof SLOW_SUITES)[number] | 'fast';
 
 export const AREAS: readonly string[] = readdirSync(path.join(ROOT, 'test/real'));
 /** CONTRIBUTING.md explains them. */
-const MODULE_TAGS = ['core', 'real-periods', 'downloads', 'exclusive'];
+const MODULE_TAGS = ['core', 'real-periods', 'downloads', 'exclusive', 'nightly'];
 export const TAGS: readonly string[] = [...MODULE_TAGS, ...SLOW_SUITES, ...AREAS];
 
 /** A test file on one MongoDB build. */

@@ -17,7 +17,7 @@ test('every real and Kubernetes file, also a new one, is in the core or in exact
   const runs = Array.from({ length: SHARES }, (_, index) => new Set(ciFiles(files, index + 1)));
   const expected = ({ suite, tags }: (typeof files)[number]): number => {
     if (suite === 'fast' || tags.some((tag) => tag === 'core')) return SHARES;
-    return suite === 'systemd' || suite === 'image' ? 0 : 1;
+    return suite === 'systemd' || suite === 'image' || tags.some((tag) => tag === 'nightly') ? 0 : 1;
   };
   expect(SLOW.length).toBeGreaterThan(150);
   for (const file of files) expect(runs.filter((run) => run.has(file)).length, file.id).toBe(expected(file));

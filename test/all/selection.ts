@@ -4,7 +4,7 @@ import type { Suite, TestFile } from './files.ts';
 import type { FileResult } from './record.ts';
 
 /** As few as keep a run of CI under 40 minutes on two cores; a test checks that against the costs. */
-export const SHARES = 72;
+export const SHARES = 180;
 /** They need QEMU or buildah, and build a Debian system first. */
 const OUTSIDE_CI: readonly Suite[] = ['systemd', 'image'];
 
@@ -14,7 +14,8 @@ export const cpuSecondsOf = (files: Files): number =>
   files.reduce((sum, file) => sum + costOf(file).cpuSeconds, 0);
 
 const alwaysRuns = ({ suite, tags }: TestFile): boolean => suite === 'fast' || tags.includes('core');
-const rotates = (file: TestFile): boolean => !alwaysRuns(file) && !OUTSIDE_CI.includes(file.suite);
+const rotates = (file: TestFile): boolean =>
+  !alwaysRuns(file) && !OUTSIDE_CI.includes(file.suite) && !file.tags.includes('nightly');
 
 /** Divides the slow files outside the core into shares of about equal CPU time. */
 export function sharesOf(files: Files): readonly Files[] {

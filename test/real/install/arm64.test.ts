@@ -1,4 +1,5 @@
 // @module-tag downloads
+// @module-tag nightly
 // @module-tag real-periods
 /**
  * The arm64 package's control plane, agent and command line under qemu-user, beside an x86-64 agent. The emulated agent starts the machine's own
