@@ -68,8 +68,9 @@ function phaseOf(input: Input, health: Health): Phase {
   return state.members.every((m) => m.serviceId === null) && plan.act === null ? 'Pending' : 'Reconciling';
 }
 
-/** A database that has served applications has not failed, even if it cannot scale up. */
-const hasServed = ({ state }: Input): boolean =>
+/** A database that has served applications has not failed, even if it cannot scale up, or waits for its standalone server's stop. */
+const hasServed = ({ state, plan }: Input): boolean =>
+  plan.blocks.some(({ by }) => by === 'StandaloneRunning') ||
   state.replicaSets.some(
     ({ role, stage, registered }) => stage === 'ready' && (role === 'replicaSet' || registered),
   );
