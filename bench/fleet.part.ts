@@ -20,6 +20,7 @@ import { openCertificateAuthority } from '../src/security/ca.ts';
 import { readKeyFile } from '../src/security/master-key.ts';
 import { openSecrets } from '../src/security/secrets.ts';
 import type { Secrets } from '../src/security/types.ts';
+import { enrollHost } from '../src/server/auth/hostKeys.ts';
 import { masterKeyFile, storeUrlOf } from '../src/server/auth/masterKey.ts';
 import { systemClock } from '../src/server/core/clock.ts';
 import { openStore } from '../src/store/open.ts';
@@ -141,16 +142,9 @@ export async function fillStore(
       credentials: new Credentials(secrets, singleCa(ca)),
       userSecrets: new UserSecrets(secrets),
     };
-    await each(size.hosts, async (i) => {
-      const hostSpec = { unschedulable: false, failureDomains: {} };
-      await store.create({ kind: 'Host', namespace: 'default', name: hostName(i), spec: hostSpec });
-    });
-    const uids = await each(size.clusters, (i) => fillCluster(parts, size, i));
     const { keyPem, csrPem } = await makeSigningRequest('fleet');
-    const certificates = await each(size.hosts, async (i) => {
-      const subject = { commonName: hostName(i), organizationalUnit: 'agents', names: [] };
-      return (await ca.sign(csrPem, { ...subject, usages: ['client'] })).certificatePem;
-    });
+    const certificates = await each(size.hosts, (i) => enrollHost({ store, ca }, hostName(i), csrPem));
+    const uids = await each(size.clusters, (i) => fillCluster(parts, size, i));
     const version = (spec as { version: string }).version;
     return { urls, size, version, caPem: ca.caPem, keyPem, certificates, uids };
   } finally {
