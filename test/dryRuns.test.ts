@@ -38,6 +38,7 @@ const ARGUMENTS: Record<string, string> = {
   'replace --plan': 'shop shop-1',
   'resync --plan': 'shop shop-1',
   'move --plan': 'shop shop-1',
+  'move-data --plan': 'shop shop-1 --to /mnt/data',
   'force-reconfig --plan': 'shop --acknowledge LoseUnreplicatedWrites',
   'override-windows --plan': 'shop --for 1h --reason test',
   'restore create --plan': 'shop --backup BACKUP',
