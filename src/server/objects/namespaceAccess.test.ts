@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ObjectKey } from '../../engine/store.ts';
-import { inheritedSpec } from './namespaceAccess.ts';
+import { authorizeDocument, inheritedSpec } from './namespaceAccess.ts';
 
 test.each([
   ['shop', { setParameter: { maxBSONDepth: 250 } }],
@@ -17,4 +17,13 @@ test.each([
   expect(inheritedSpec({ informer: { get } } as never, 'shop', clone)?.['additionalMongodConfig']).toEqual(
     expected,
   );
+});
+
+test("only a role for the whole installation moves a member's data to a directory of its host", () => {
+  const spec = { type: 'MoveData', member: 'orders-0', directory: '/srv' };
+  const document = { kind: 'Operation', metadata: { namespace: 'shop' }, spec };
+  const by = { name: 'team', role: 'operator' } as const;
+  const team = { ...by, grants: { shop: 'operator' } } as const;
+  expect(() => authorizeDocument({ by: team, dryRun: false }, document, null)).toThrow('spec.directory');
+  expect(() => authorizeDocument({ by, dryRun: false }, document, null)).not.toThrow();
 });

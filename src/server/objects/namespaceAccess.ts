@@ -54,6 +54,8 @@ export function authorizeDocument(
     if (NAMESPACE_FIELD.test(String(path.at(-1)))) requireRole(by, role, value, `${field} refers to it`);
     if (/^spec\.(watch\.|adoption\.(seeds|standalone))/.test(field) && !unchanged(path))
       requireRole(by, role, null, `${field} makes Belay connect to other servers`);
+    if (field === 'spec.directory' && !unchanged(path))
+      requireRole(by, role, null, `${field} makes an agent write to any directory of its host`);
     if (field === 'spec.kubernetes.project' && !unchanged(path))
       requireRole(by, role, null, `${field} can name the pods of another namespace`);
   }
