@@ -13,7 +13,7 @@ test.each(RELEASES)('a spec stored by %s has every field that is required or has
   const laterTypes = [...stored].includes('BackupStorage.spec requires hostKeys')
     ? []
     : ['Azure', 'GCS', 'SFTP'];
-  expect(breaks(stored, storedFields(documentJsonSchema(), laterTypes))).toEqual([]);
+  expect(breaks(stored, storedFields(documentJsonSchema(), [...laterTypes, 'MoveData']))).toEqual([]);
 });
 
 test('a new field with a default is reported, and a new optional one is not', () => {

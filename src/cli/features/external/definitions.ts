@@ -7,10 +7,7 @@ import { withStorageOptions } from '../init/definitions.ts';
 
 export function adoptCommands(program: CliCommand): void {
   const discovery = program
-    .subcommand(
-      'adopt <name>',
-      'print the document that adopts a standalone server or replica set, or backs up or watches a set',
-    )
+    .subcommand('adopt <name>', 'print the document that adopts, backs up or watches an existing database')
     .option('--keyfile <file>', "a copy of the members' keyfile, unless they use X.509")
     .option('--certificate <file>', 'key and certificate for the new members, if the old ones use TLS')
     .option('--kubernetes', 'print a custom resource, which adopts the set into pods')
