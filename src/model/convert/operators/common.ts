@@ -71,7 +71,8 @@ export function resourcesOf(resources: Field, product: keyof typeof MINIMUM_MEMO
 
 /** Other operators' examples have less memory than Belay accepts. */
 function atLeast(memory: Field, product: keyof typeof MINIMUM_MEMORY): Field {
-  const size = parseBytes(String(memory.value));
+  if (typeof memory.value !== 'string') return memory;
+  const size = parseBytes(memory.value);
   if (!size.ok || size.value < STARTS_WITH || size.value >= MINIMUM_MEMORY[product]) return memory;
   const minimum = memoryText(MINIMUM_MEMORY[product]);
   memory.warn(`is raised to ${minimum}, because ${product} can stall with ${memory.value}`);
