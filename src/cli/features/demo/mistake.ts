@@ -9,6 +9,7 @@ import { permanent } from '../../../base/error.ts';
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
 import { describeRow } from '../../../model/display/destructiveWrites.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
+import { hasKind } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { search } from '../backups/find.ts';
@@ -44,7 +45,12 @@ async function protect(context: Context, database: ApiObject, directory: string)
     params: { ns: namespace, name },
     body: { spec: { backup: { storage: 'demo', recoveryWindow: '1d' } } },
   });
-  const reached = goalTest('condition=BackupReady');
+  // BackupReady precedes the first upload of the oplog, without which there is nothing to search.
+  const reached = (object: ApiObject | null): boolean =>
+    goalTest('condition=BackupReady')(object) &&
+    object !== null &&
+    hasKind(object, 'MongoDB') &&
+    (object.status?.backup?.restorable ?? []).some(({ from, to }) => from < to);
   await follow(context, database, { timeoutMillis: STEP_TIMEOUT, reached, goal: `a backup of ${name}` });
 }
 
@@ -86,12 +92,15 @@ export async function showRevert(
   const { terminal } = context;
   const products = db.collection<Product>('products', { writeConcern: { w: 'majority' } });
   await products.insertMany(Array.from({ length: PRODUCTS }, (_, _id) => ({ _id, price: 20, sold: 0 })));
-  await protect(context, database, directory);
-  terminal.err('  ✔ took an encrypted snapshot; every later write is restorable');
   const closing = new AbortController();
   const selling = sell(products, closing.signal);
-  terminal.err(`  ✔ an application keeps selling ${PRODUCTS} products`);
-  const reverting = makeAndRevert(context, database.metadata.name, products).finally(() => closing.abort());
+  const show = async (): Promise<void> => {
+    await protect(context, database, directory);
+    terminal.err('  ✔ took an encrypted snapshot; every later write is restorable');
+    terminal.err(`  ✔ an application keeps selling ${PRODUCTS} products`);
+    await makeAndRevert(context, database.metadata.name, products);
+  };
+  const reverting = show().finally(() => closing.abort());
   const [sales] = await Promise.all([selling, reverting]);
   const all = await products.find().toArray();
   if (all.some(({ price }) => price !== 20) || all.reduce((sum, { sold }) => sum + sold, 0) !== sales)
