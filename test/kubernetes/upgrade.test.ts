@@ -108,9 +108,10 @@ test.runIf(ownCluster())(
         '-o',
         `jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} ${fields}{"\\n"}{end}`,
       );
+    const connection = 'orders-orders-app-admin';
     const secrets = (await team.list('secrets'))
       .map(({ metadata }) => metadata.name)
-      .filter((name) => !name.endsWith('-recovery-record'))
+      .filter((name) => name !== connection && !name.endsWith('-recovery-record'))
       .join(' ');
     const own =
       'secret/belay-master-key secret/belay-tls secret/belay-credentials cm/belay-ca cm/belay-project';
@@ -123,6 +124,7 @@ test.runIf(ownCluster())(
         team.processes('single'),
       ]);
     const [before, members] = [await kept(), await team.processes('orders')];
+    const withoutTls = await team.secret(connection);
 
     await upgradeByManual();
     await until('the rollout to wait for its window', async () =>
@@ -138,6 +140,11 @@ test.runIf(ownCluster())(
     const last = (await pods('orders')).toSorted((a, b) => created(a).localeCompare(created(b))).at(-1);
     expect(last?.metadata.name).toBe(primary);
     expect(await kept()).toEqual(before);
+    expect(await team.secret(connection)).toEqual({
+      ...JSON.parse(JSON.stringify(withoutTls).replaceAll('tls=false', 'tls=true')),
+      'ca.crt': expect.stringContaining('BEGIN CERTIFICATE'),
+    });
+    await team.connect(connection);
     await writer.proceeds();
     expect((await writer.stop()).lost).toBe(0);
 
