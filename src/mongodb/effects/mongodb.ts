@@ -178,7 +178,7 @@ function report(
       at: now - ageMillis,
     }),
   );
-  const leaving = observation.userObjects.filter((user) => mayLeave(user, desired, state));
+  const releasedUsers = observation.userObjects.filter((user) => canRemoveFinalizer(user, desired, state));
   return {
     status: {
       ...is,
@@ -203,7 +203,7 @@ function report(
         value,
       })),
       ...observation.userObjects
-        .filter((user) => !leaving.includes(user))
+        .filter((user) => !releasedUsers.includes(user))
         .map((user) => ({ ...identify(user.object), value: userStatus(user, { state, desired }, planned) })),
       ...observation.operationObjects.map((operation) => ({
         ...identify(operation),
@@ -214,12 +214,12 @@ function report(
       })),
     ],
     releases: [
-      ...leaving.map((user) => ({ ...identify(user.object), finalizer: USER_FINALIZER })),
+      ...releasedUsers.map((user) => ({ ...identify(user.object), finalizer: USER_FINALIZER })),
       ...observation.operationObjects
         .filter((operation) => state.ended.some((ended) => ended.uid === operation.metadata.uid))
         .map((operation) => ({ ...identify(operation), finalizer: OPERATION_FINALIZER })),
     ],
-    secretPrefixesToDelete: leaving.flatMap((user) => user.ownedRows),
+    secretPrefixesToDelete: releasedUsers.flatMap((user) => user.ownedRows),
   };
 }
 
@@ -228,8 +228,8 @@ const identify = (object: StoredObject): { readonly key: ObjectKey; readonly uid
   uid: object.metadata.uid,
 });
 
-/** The finalizer is removed when the database user is dropped or the cluster is being deleted. */
-const mayLeave = (user: UserObject, desired: Desired, state: State): boolean =>
+/** A deleted MongoDBUser loses its finalizer once its database user is dropped, or when the whole cluster is being deleted. */
+const canRemoveFinalizer = (user: UserObject, desired: Desired, state: State): boolean =>
   user.desired.deleting &&
   user.object.metadata.finalizers.includes(USER_FINALIZER) &&
   (desired.deleting !== null || !state.users.some((applied) => applied.uid === user.desired.uid));

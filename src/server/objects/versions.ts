@@ -97,7 +97,9 @@ export async function withExactVersion(
   const backup = backupKey && (await deps.store.get(backupKey));
   // Re-applying a document changes no binary.
   const isKept = seriesOf(request.current ?? '') === series;
-  const choice = isKept ? null : await choose(deps, { ...request, ...needsOf(spec, backup) }, spec, current);
+  const choice = isKept
+    ? null
+    : await choose(deps, { ...request, ...buildRequirementsOf(spec, backup) }, spec, current);
   const chosen = choice?.kind === 'chosen' ? choice.version : undefined;
   const version = isKept ? request.current : chosen;
   return {
@@ -160,8 +162,8 @@ function requestOf(document: Loose, stored: StoredObject<'MongoDB'> | null): Bui
   return parsed.kind === 'series' ? { series: parsed.series, current } : null;
 }
 
-/** `backup` is the one that fills a new database. */
-const needsOf = (
+/** What a database requires of its build. `backup` is the backup from which a new database gets its data. */
+const buildRequirementsOf = (
   spec: Loose,
   backup: StoredObject<'Backup'> | null | undefined,
 ): Omit<BuildRequest, 'series'> => ({
@@ -295,7 +297,7 @@ async function record(
   const request = {
     series: seriesOf(version) ?? version,
     preferred: annotations[REQUESTED_VERSION],
-    ...needsOf(spec, backupKey && deps.informer.get(backupKey)),
+    ...buildRequirementsOf(spec, backupKey && deps.informer.get(backupKey)),
   };
   const { type, platform, placement, kubernetes } = spec;
   // A choice scans every host, so databases with the same constraints share one. An untried build depends on the members' hosts.

@@ -6,7 +6,7 @@ import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { bounded } from '../../../system/clock.ts';
 import type { ClientPool } from '../../core/database/mongo.ts';
 import type { Refusal } from '../../core/database/refusals.ts';
-import { leads } from './members.ts';
+import { isWritablePrimary } from './members.ts';
 
 const NEVER_ABORTED = new AbortController().signal;
 
@@ -18,10 +18,10 @@ export async function refuseIfPrimary(
   answered: boolean,
 ): Promise<void> {
   const context = { config, clients, signal: NEVER_ABORTED };
-  const leading = await bounded(clock, leads(context)).catch(() => null);
-  if (leading === true)
+  const isPrimary = await bounded(clock, isWritablePrimary(context)).catch(() => null);
+  if (isPrimary === true)
     throw new BelayError('MemberIsPrimary', `${config.member} has become primary and must step down first`);
-  if (leading === null && answered)
+  if (isPrimary === null && answered)
     throw new BelayError('MemberIsPrimary', `cannot determine whether ${config.member} is primary`);
 }
 

@@ -23,21 +23,21 @@ export async function afterFailure(
   observe: () => Promise<CommandOutcome | null> = async () => null,
 ): Promise<CommandOutcome> {
   if (!mayHaveHappened(failure)) return refusal(failure);
-  // If the server does not answer now, what happened will show later.
+  // If the server does not answer now, the outcome is unknown. A later observation of the member shows it.
   return (await observe().catch(() => null)) ?? { kind: 'unknown', message: refusal(failure).message };
 }
 
-/** Driver documents as plain JSON data; ids and dates stay distinguishable (`{$oid}`), so that a config can go back. */
+/** Converts a document of the driver to Extended JSON. Ids and dates keep their types, so a config can be sent to the server again. */
 export const plain = <T>(document: Document): T => BSON.EJSON.serialize(document, { relaxed: true }) as T;
 
 /**
- * Installs this very configuration. One that is installed already is done; after a lost or partial answer the stored one
- * decides (a reconfig that "failed to propagate" is installed). Brings back the term the server gave it: a new primary writes
- * the configuration it had under its own.
+ * Installs a replica set configuration, unless the server has it already. After a lost reply or the error "failed to propagate",
+ * the server may have installed it anyway, so the stored configuration decides the outcome. The result has the configuration's
+ * term, because the server sets that itself: each new primary stores the current configuration again under its own term.
  */
 export async function reconfig(context: Connection, command: CommandOf<'reconfig'>): Promise<CommandOutcome> {
   const stored = (): Promise<ReplSetConfig | null> =>
-    installed(admin(context, command.as), command.config, command.force === true);
+    readIfInstalled(admin(context, command.as), command.config, command.force === true);
   const before = await stored();
   if (before !== null) return done({ already: true, ...termOf(before) });
   context.signal.throwIfAborted();
@@ -53,7 +53,7 @@ export async function reconfig(context: Connection, command: CommandOf<'reconfig
   } catch (failure) {
     const partly = /failed to propagate/.test(refusal(failure).message);
     if (!partly && !mayHaveHappened(failure)) return whenStale(refusal(failure));
-    // Where it does not answer now, what happened will show later.
+    // If the server does not answer now, the outcome is unknown. A later observation of the member shows it.
     const after = await stored().catch(() => null);
     return after === null
       ? { kind: 'unknown', message: refusal(failure).message }
@@ -65,21 +65,25 @@ export async function reconfig(context: Connection, command: CommandOf<'reconfig
 export const termOf = (config: ReplSetConfig | null): { readonly term?: number } =>
   config?.term === undefined ? {} : { term: config.term };
 
-/** The stored one, if it is the wanted one; a forced one gets a version of the server's choice, far above. */
-async function installed(db: Db, wanted: ReplSetConfig, forced: boolean): Promise<ReplSetConfig | null> {
+/** Reads the server's configuration, and returns it if it is the wanted one. */
+async function readIfInstalled(
+  db: Db,
+  wanted: ReplSetConfig,
+  forced: boolean,
+): Promise<ReplSetConfig | null> {
   const reply = await db.command({ replSetGetConfig: 1 });
   const config = plain<ReplSetConfig>(reply['config'] as Document);
   return isInstalled(config, wanted, forced) ? config : null;
 }
 
-/** Whether the server's configuration is the wanted one. */
+/** Whether the server's configuration is the wanted one. A forced one may have any higher version, because the server adds a random number. */
 export function isInstalled(config: ReplSetConfig, wanted: ReplSetConfig, forced: boolean): boolean {
   const version = forced ? config.version >= wanted.version : config.version === wanted.version;
-  return version && isDeepStrictEqual(essence(config), essence(wanted));
+  return version && isDeepStrictEqual(managedMemberFields(config), managedMemberFields(wanted));
 }
 
-/** What we decide about members; the server adds defaults and its own counters to the rest. */
-const essence = (config: ReplSetConfig): unknown =>
+/** The fields of each member that Belay sets. The other fields cannot be compared, because the server adds defaults and counters to them. */
+const managedMemberFields = (config: ReplSetConfig): unknown =>
   config.members.map((member) => ({
     _id: member._id,
     host: member.host,
@@ -91,13 +95,13 @@ const essence = (config: ReplSetConfig): unknown =>
     horizons: member.horizons ?? {},
   }));
 
-/** Null: it does not say. */
-export async function leads(context: Connection): Promise<boolean | null> {
-  const { isWritablePrimary } = await hello(context);
-  return typeof isWritablePrimary === 'boolean' ? isWritablePrimary : null;
+/** Whether the member is a primary that accepts writes. Returns null if its reply to `hello` lacks that field. */
+export async function isWritablePrimary(context: Connection): Promise<boolean | null> {
+  const { isWritablePrimary: answer } = await hello(context);
+  return typeof answer === 'boolean' ? answer : null;
 }
 
-/** The time for the primary's locks, beyond that for a secondary to catch up. */
+/** The time that a primary gets to acquire its locks for a step-down, in addition to the time for a secondary to catch up. */
 const STEP_DOWN_MARGIN: Millis = 3 * SECOND;
 
 /**
@@ -121,20 +125,23 @@ export async function sendStepDown(
   }
 }
 
-/** Hands the primary over. A member that is no primary (any more) is done. Never forced: smart never becomes force. */
+/**
+ * Steps the primary down, and succeeds at once if the member is not primary. The command is never sent with `force`, even after
+ * a failure, because a forced step-down does not wait for a secondary to catch up, and the newest writes could be rolled back.
+ */
 export async function stepDown(context: Connection, command: CommandOf<'stepDown'>): Promise<CommandOutcome> {
-  if (!(await leads(context))) return done({ already: true });
+  if (!(await isWritablePrimary(context))) return done({ already: true });
   try {
     return await sendStepDown(admin(context, command.as), command);
   } catch (failure) {
     if (codeOf(failure) === 10107) return done({ already: true });
-    return afterFailure(failure, async () => ((await leads(context)) ? null : done()));
+    return afterFailure(failure, async () => ((await isWritablePrimary(context)) ? null : done()));
   }
 }
 
 /**
- * Raises the feature compatibility version. One that is there already is done; after a lost answer the stored one decides.
- * From 7.0 on the server wants to hear that it is meant.
+ * Sets the feature compatibility version, unless the server has it already. After a lost reply, the stored version decides
+ * the outcome. From 7.0, MongoDB refuses the command without `confirm: true`.
  */
 export async function setFcv(context: CommandContext, command: CommandOf<'setFcv'>): Promise<CommandOutcome> {
   const { version, as } = command;
@@ -176,8 +183,8 @@ export async function resizeOplog(
 }
 
 /**
- * Has the server read its certificate files again (5.0 and later, every kind of process in any state). A bad file is an
- * error and leaves what was served; connections that are open keep theirs.
+ * Makes the server read its certificate files again. From 5.0, every kind of process can do that in any state. If a file is
+ * invalid, the command fails and the server keeps its previous certificate. Open connections are not affected.
  */
 export async function rotateCertificates(
   context: CommandContext,

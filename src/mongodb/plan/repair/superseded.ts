@@ -96,8 +96,8 @@ function wentBack({ state }: PlannerInput, view: MemberView): boolean {
   return decideServing({ epoch, term }, [reached]).kind !== 'serve';
 }
 
-/** The member's volume has the current history again. */
-export function withoutLeftOut(state: State, { replicaSet, volumeId }: MemberState): State {
+/** Removes the member's volume from those that a fork has left out, because the volume has the current history again. */
+export function withVolumeRejoined(state: State, { replicaSet, volumeId }: MemberState): State {
   return forksOf(state).reduce((next, fork) => {
     const set = fork.sets[replicaSet];
     if (set === undefined) return next;
@@ -138,7 +138,7 @@ function trackMember(input: PlannerInput, state: State, view: MemberView): State
     'abandonedEpoch',
     undefined,
   );
-  return withoutLeftOut(cleared, member);
+  return withVolumeRejoined(cleared, member);
 }
 
 /** Runs before the members' last writes are recorded, because it compares them with the previous record. */

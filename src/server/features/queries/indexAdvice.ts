@@ -110,8 +110,8 @@ function newerNote({ name, building, accesses }: IndexUsage): string {
 const noPatternNote = ({ shape }: QueryShape): string =>
   `Belay cannot derive an index from this shape${shape.includes('$regex') ? '; a regular expression needs a case-sensitive prefix, as in /^abc/' : ''}`;
 
-/** What each pattern needs: a new index, or a hidden one. A text says why there is no suggestion. */
-function needsOf({
+/** Returns the patterns that need a new index, and the hidden indexes to unhide. Without a suggestion, it returns the reason as text. */
+function indexesToSuggest({
   query,
   latest,
   existing,
@@ -172,7 +172,7 @@ export function adviseIndexes(candidates: readonly Candidate[]): ReadonlyMap<Que
   };
   const wanted: { candidate: Candidate; pattern: AccessPattern }[] = [];
   for (const candidate of candidates) {
-    const needs = needsOf(candidate);
+    const needs = indexesToSuggest(candidate);
     if (typeof needs === 'string') advice.set(candidate.query, { suggestions: [], note: needs });
     else
       for (const need of needs)

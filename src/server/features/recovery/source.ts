@@ -13,7 +13,7 @@ import {
 } from '../../../mongodb/effects/protection/backup/catalog/imports.ts';
 import { succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { withOriginalNames } from '../../../mongodb/plan/protection/backup/catalog/discovery.ts';
-import { needsOf, snapshotsOf } from '../../../mongodb/plan/protection/backup/catalog/needs.ts';
+import { restoreInputsOf, snapshotsOf } from '../../../mongodb/plan/protection/backup/catalog/needs.ts';
 import {
   chooseRecoverySource,
   isDirectoryOf,
@@ -102,7 +102,7 @@ export async function findRecoverySource(
   if (chosen.value === null) return ok(null);
   const { prefix = '' } = chosen.value.status;
   const own = backups.filter(({ status }) => status.prefix === prefix);
-  const needed = new Set(own.flatMap(({ status }) => needsOf(status).keys));
+  const needed = new Set(own.flatMap(({ status }) => restoreInputsOf(status).keys));
   return ok({
     storage,
     backup: chosen.value,

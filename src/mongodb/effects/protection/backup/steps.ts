@@ -6,7 +6,7 @@ import type { SnapshotSource } from '../../../../protocol/snapshot.ts';
 import type { StepOf } from '../../../plan/core/decisions.ts';
 import { GOAL_STEP, JOB_STEP } from '../../../plan/core/stepNames.ts';
 import { isDeletedWithDatabase } from '../../../plan/protection/backup/catalog/histories.ts';
-import { needsOf } from '../../../plan/protection/backup/catalog/needs.ts';
+import { restoreInputsOf } from '../../../plan/protection/backup/catalog/needs.ts';
 import { backupState } from '../../../plan/protection/backup/state.ts';
 import type { BackupStep, JobTask } from '../../../plan/protection/backup/types.ts';
 import { command, startJob } from '../../core/commands.ts';
@@ -97,7 +97,7 @@ async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'
       succeeded(await storages.run({ kind: 'purge', storage, ...snapshots }, storageHosts({ state })));
     }
     const continuations = own.filter(({ status }) => status?.continues);
-    const earlier = continuations.flatMap(({ status }) => needsOf(status ?? {}).keys);
+    const earlier = continuations.flatMap(({ status }) => restoreInputsOf(status ?? {}).keys);
     const others = [...new Set(earlier)].filter((folder) => !folders.includes(folder));
     await purgeUnneeded(work, continuations, others, storageHosts({ state }));
   } catch (failure) {

@@ -22,7 +22,7 @@ import { type Group, groupsOf, isBeforeInitiate, isBeingReplaced, positionOf } f
 import type { Desired, DesiredMember, MemberState, Observed, State } from '../../core/types.ts';
 import { scaleListedGroup } from '../pods/members.ts';
 import { isOwned } from '../provisioning/ownership.ts';
-import { mayLeave, type SiteChanges, siteChanges } from './sites.ts';
+import { removableMembers, type SiteChanges, siteChanges } from './sites.ts';
 
 /**
  * Adds members and shards with new indexes, and marks surplus members: excluded and damaged ones, then from the last
@@ -133,7 +133,8 @@ function scaleGroup(state: State, desired: Desired, group: Group, observed: Obse
   const all = views(state, observed);
   const isBusy = ({ name }: MemberState): boolean =>
     all.some((v) => v.member.name === name && isHealthy(v, all) && isAboutToRestart(v, state));
-  const leaving = desired.sites && isInitiated ? mayLeave(surplus, membersIn(all, group.name)) : surplus;
+  const leaving =
+    desired.sites && isInitiated ? removableMembers(surplus, membersIn(all, group.name)) : surplus;
   return withRemoved(
     state,
     leaving.filter((m) => !isBusy(m)),

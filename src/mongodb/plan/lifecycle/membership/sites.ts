@@ -62,7 +62,7 @@ const SERVING: readonly MemberState['stage'][] = ['active', 'reloading', 'upgrad
  * The surplus members that may leave now. They wait until the new members vote, so that a move never lowers the number of votes or
  * copies. With seven voters, one has to make room for a new member that has caught up.
  */
-export function mayLeave(
+export function removableMembers(
   surplus: readonly MemberState[],
   views: readonly MemberView[],
 ): readonly MemberState[] {

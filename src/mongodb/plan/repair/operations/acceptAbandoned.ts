@@ -11,7 +11,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { withNewHistory } from '../../protection/backup/catalog/histories.ts';
 import { ACCEPT_DATA_LOSS } from '../../protection/backup/catalog/missingData.ts';
-import { withoutLeftOut } from '../superseded.ts';
+import { withVolumeRejoined } from '../superseded.ts';
 
 /** The members that would serve again. None while a member with the later history may return. */
 export function returningMembers(input: PlannerInput, replicaSet: string): readonly MemberView[] {
@@ -57,7 +57,7 @@ function withAbandonedData(input: PlannerInput, state: State, replicaSet: string
   const replicaSets = state.replicaSets.map(({ reconfigured, ...set }) =>
     set.name === replicaSet || reconfigured === undefined ? set : { ...set, reconfigured },
   );
-  const next = [...returning.values()].reduce((each, { member }) => withoutLeftOut(each, member), {
+  const next = [...returning.values()].reduce((each, { member }) => withVolumeRejoined(each, member), {
     ...state,
     members,
     replicaSets,

@@ -13,7 +13,7 @@ import {
   wasCompleted,
   withChecks,
 } from '../../../../plan/protection/backup/catalog/backups.ts';
-import { needsOf } from '../../../../plan/protection/backup/catalog/needs.ts';
+import { restoreInputsOf } from '../../../../plan/protection/backup/catalog/needs.ts';
 import { hasFailedProof } from '../../../../plan/protection/backup/catalog/proofs.ts';
 import {
   timeOf,
@@ -196,7 +196,7 @@ async function deleteFiles(
       DELETE_LIMIT,
     );
     if (!deleted.ok && deleted.pending) return { message: deleted.message };
-    const directories = needsOf(backup.status ?? {}).keys.filter((each) => !inUse || each !== prefix);
+    const directories = restoreInputsOf(backup.status ?? {}).keys.filter((each) => !inUse || each !== prefix);
     // The repository goes with the last snapshot, even if its password is lost.
     const purged = deleted.ok || access ? await purgeUnneeded(deps, [backup], directories, hosts) : [];
     if (purged.includes(prefix)) return null;

@@ -3,7 +3,7 @@
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
 import { wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
-import { needsOf } from '../../../../plan/protection/backup/catalog/needs.ts';
+import { restoreInputsOf } from '../../../../plan/protection/backup/catalog/needs.ts';
 import type { BackupDeps } from '../observe.ts';
 import { succeeded } from '../storage/storages.ts';
 import { type BackupObject, backupsAmong, hasSnapshots, storageKeyOf } from './objects.ts';
@@ -24,7 +24,7 @@ export async function purgeUnneeded(
     wasCompleted(backup.status ?? {}) &&
     deleted.every(({ metadata }) => metadata.uid !== backup.metadata.uid) &&
     (backup.metadata.deletionTimestamp === null || backupIndex.neededBy(backup) !== null);
-  const needed = new Set(known.filter(isKept).flatMap(({ status }) => needsOf(status ?? {}).keys));
+  const needed = new Set(known.filter(isKept).flatMap(({ status }) => restoreInputsOf(status ?? {}).keys));
   const run = (command: StorageCommand): Promise<StorageResult> => storages.run(command, hosts, DELETE_LIMIT);
   const purged: string[] = [];
   for (const directory of directories.filter((each) => !needed.has(each))) {

@@ -2,7 +2,7 @@ import type { Informer } from '../../../../../engine/informer.ts';
 import { eventOn } from '../../../../../engine/store.ts';
 import { directoryNameOf } from '../../../../../protocol/backupDirectory.ts';
 import type { KeyCopies, OpenedKeys } from '../../../../../protocol/readBack.ts';
-import { needsOf } from '../../../../plan/protection/backup/catalog/needs.ts';
+import { restoreInputsOf } from '../../../../plan/protection/backup/catalog/needs.ts';
 import type { Credentials } from '../../../core/credentials.ts';
 import { type BackupObject, databaseKeyOf } from '../catalog/objects.ts';
 import type { ReconcilerDeps } from '../observe.ts';
@@ -17,7 +17,7 @@ function placesOf({ informer }: Deps, backups: readonly BackupObject[]) {
   const database = backups[0] && informer.get(databaseKeyOf(backups[0]));
   const storage = backups[0]?.status?.storage;
   if (!database || storage === undefined || database.metadata.deletionTimestamp !== null) return [];
-  const directories = new Set(backups.flatMap(({ status }) => needsOf(status ?? {}).keys));
+  const directories = new Set(backups.flatMap(({ status }) => restoreInputsOf(status ?? {}).keys));
   return [...directories].map((directory) => ({ database, storage, directory }));
 }
 

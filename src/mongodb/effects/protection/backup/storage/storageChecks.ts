@@ -11,7 +11,7 @@ import { nextUsage } from '../../../../../model/kinds/storageUsage.ts';
 import type { StorageTarget } from '../../../../../protocol/storage.ts';
 import type { StorageResult, StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import { isUnfinished, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
-import { needsOf } from '../../../../plan/protection/backup/catalog/needs.ts';
+import { restoreInputsOf } from '../../../../plan/protection/backup/catalog/needs.ts';
 import { timeOf, timeText } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { NOT_MOUNTED, notMountedText } from '../../../../plan/protection/backup/mounts.ts';
 import { earlierRecordWarnings } from '../../../../plan/protection/recovery/taskResults.ts';
@@ -419,7 +419,10 @@ export function pauseEnd({ metadata, status }: StorageObject, now: Millis): Mill
 const folderOf = (backup: BackupObject | undefined): string => backup?.status?.prefix ?? '';
 /** The folders to list for these backups. A continuation is listed only while the folders of its snapshot and oplog still have them. */
 const neededFolders = (folder: string, backups: readonly BackupObject[]): readonly string[] => [
-  ...new Set([folder, ...backups.flatMap(({ status }) => (status?.continues ? needsOf(status).keys : []))]),
+  ...new Set([
+    folder,
+    ...backups.flatMap(({ status }) => (status?.continues ? restoreInputsOf(status).keys : [])),
+  ]),
 ];
 const uidOf = ({ metadata }: BackupObject): string => metadata.uid;
 

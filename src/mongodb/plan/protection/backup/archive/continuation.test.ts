@@ -5,7 +5,7 @@ import type { OpTime } from '../../../../../protocol/oplogRanges.ts';
 import { type SnapshotMetadata, snapshotMetadata } from '../../../../../protocol/snapshot.ts';
 import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import { succeededStatus, withChecks } from '../catalog/backups.ts';
-import { needsOf } from '../catalog/needs.ts';
+import { restoreInputsOf } from '../catalog/needs.ts';
 import { timeText } from '../catalog/restorePoints.ts';
 import { continuationMetadata } from './continuation.ts';
 
@@ -84,5 +84,5 @@ test('a storage check completes the status that 0.7.0 recorded of a continuation
     { uid: 'u', status: old },
     { findings: [{ uid: 'u', continues: status.continues }] },
   );
-  expect([needsOf(old).keys, needsOf(checked).keys]).toEqual([[NEW], [OLD, NEW]]);
+  expect([restoreInputsOf(old).keys, restoreInputsOf(checked).keys]).toEqual([[NEW], [OLD, NEW]]);
 });

@@ -22,7 +22,7 @@ export interface Listed {
 }
 
 /** What a restore reads, all of it on the backup's own storage. A directory is written like `status.prefix`. */
-export interface Needs {
+export interface RestoreInputs {
   /** The backup that has the data files, by its stored name. */
   readonly files: { readonly directory: string; readonly name: string };
   /** The saved oplog of every replica set. */
@@ -34,7 +34,7 @@ export interface Needs {
 const timeAt = (position: string): Millis => parsePosition(position)?.time ?? 0;
 
 /** What a restore of the backup to `time` needs. By default, that is the end of its range, however far that grows. */
-export function needsOf(status: Status, time: Millis = Number.POSITIVE_INFINITY): Needs {
+export function restoreInputsOf(status: Status, time: Millis = Number.POSITIVE_INFINITY): RestoreInputs {
   const { prefix = '', continues } = status;
   const start = timeOf(status.restoreTo);
   const pathOf = (name: string | undefined): string =>
@@ -69,7 +69,7 @@ export function snapshotsOf<T extends Listed>(backups: readonly T[]): ReadonlyMa
   return new Map(
     continuations.flatMap((continuation) => {
       const status = continuation.status ?? {};
-      const named = byName.get(needsOf(status).files.name) ?? [];
+      const named = byName.get(restoreInputsOf(status).files.name) ?? [];
       // A storage can also have been imported under a second name.
       const snapshot = named.find((each) => each.status?.storage === status.storage) ?? named[0];
       return snapshot === undefined ? [] : [[continuation, snapshot] as const];
@@ -87,7 +87,7 @@ export const dependentsOf = <T extends Listed>(snapshots: readonly T[], all: rea
 export const oplogNeededFrom = (backups: readonly Listed[], directory: string): Millis =>
   Math.min(
     ...backups.flatMap(({ status }) =>
-      needsOf({ prefix: directory, ...status }).oplog.flatMap((part) =>
+      restoreInputsOf({ prefix: directory, ...status }).oplog.flatMap((part) =>
         part.directory === directory ? part.from : [],
       ),
     ),
@@ -112,7 +112,7 @@ export function continuationStatus({ snapshot, snapshotTime, directory, spans }:
     ...(directory && { directory }),
     spans: all,
   };
-  const own = needsOf({ continues }, 0).oplog.filter((part) => part.directory === '');
+  const own = restoreInputsOf({ continues }, 0).oplog.filter((part) => part.directory === '');
   const oplogFrom = own.length > 0 && timeText(Math.min(...own.map(({ from }) => from)));
   return { ...continues, ...(oplogFrom && { oplogFrom }) };
 }
