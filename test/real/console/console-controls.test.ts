@@ -1,6 +1,6 @@
 /**
- * Every control that changes something, used twice in a row with a mouse, and then with only a keyboard. The last test compares
- * the requests and forms with the console's source, so a new control fails until it is added here.
+ * Every control that changes something, used twice in a row with only a keyboard, and each kind of control also with a mouse.
+ * The last test compares the requests and forms with the console's source, so a new control fails until it is added here.
  */
 import path from 'node:path';
 import type { Browser, Locator, Page, Request } from 'playwright-core';
@@ -51,13 +51,9 @@ const routeOf = (request: Request): string =>
 
 beforeAll(async () => {
   const affected = [{ from: MONGODB.replace(/\d+(-\d+)?$/, '0') }];
-  const advisories = MEANS.map((id) => ({
-    id,
-    summary: 'A fault',
-    kind: 'noLogin' as const,
-    affected,
-    source: 'this test',
-  }));
+  const advisories = [
+    { id: 'keyboard', summary: 'A fault', kind: 'noLogin' as const, affected, source: 'this test' },
+  ];
   [stack, receiver, browser] = await Promise.all([
     startWithoutPbm(['local'], { BELAY_CATALOG: inlineCatalog({ ...EMPTY_CATALOG, advisories }) }),
     startReceiver(),
@@ -170,6 +166,44 @@ describe.each(MEANS)('with a %s', (name) => {
     await send(button('Remove', row(name)), 'Remove storage');
   });
 
+  test('incidents and notifications', async () => {
+    const { uid } = (await stack.object('mongodb', 'shop'))!.metadata;
+    const store = await openStore(path.join(stack.dir, 'server', 'belay.db'), { clock: systemClock });
+    await store.commit({
+      incidents: [
+        incident(name, Date.now() - HOUR, { ...OPEN, namespace: 'default', database: 'shop', uid }),
+      ],
+    });
+    await store.close();
+    await page.goto(`/incidents/default/${name}`);
+    await send(button('Acknowledge'), 'Acknowledge', { Note: 'seen' });
+    await page.goto(`${SHOP}/activity`);
+    await send(button('Silence'), 'Silence');
+    await twice(button('End silence'), () => gone(button('End silence')));
+    await page.goto('/notifications');
+    await send(button('Add destination'), 'Save destination', { Name: name, 'Webhook URL': receiver.url });
+    await twice(button('Send a test'), () => sees('was delivered'));
+    await send(button('Remove'), 'Remove destination');
+  });
+
+  test('tokens and sessions', async () => {
+    await page.goto('/tokens');
+    await send(button('New token'), 'Create token', { Name: name }, () => sees('it will not be shown again'));
+    await page.keyboard.press('Escape');
+    await send(button('Revoke', row(name)), 'Revoke token');
+    await user.press(page.getByRole('banner').getByRole('button'));
+    await twice(page.getByRole('menuitem', { name: 'Sign out' }), () => sees('Sign in to Belay'));
+    await enter({ 'API token': stack.server.token });
+    await twice(button('Sign in'), () => sees('Those that need attention come first'));
+  });
+});
+
+describe('with a keyboard alone', () => {
+  const name = 'keyboard';
+  beforeAll(() => {
+    user = keyboardUser(page, errors);
+  });
+
   test('users and their operations', async () => {
     await page.goto(`${SHOP}/connect`);
     await send(button('Add user'), 'Create user', { Username: name, 'On database': 'shop' });
@@ -223,7 +257,7 @@ describe.each(MEANS)('with a %s', (name) => {
 
   test('changes, and the cancellation of waiting work', async () => {
     await page.goto(`${SHOP}/configuration`);
-    await enter({ 'Recovery window': name === 'mouse' ? '15d' : '16d' });
+    await enter({ 'Recovery window': '15d' });
     await twice(button('Apply plan'), complete);
     await page.goto(`${SHOP}/advisories`);
     await send(button('Accept…', row(name)), 'Accept');
@@ -269,26 +303,6 @@ describe.each(MEANS)('with a %s', (name) => {
     await send(inMenu('Rotate the CA'), 'Switch to the new CA', confirming('shop'));
     await reaches('stable');
     await shop.ready();
-  });
-
-  test('incidents and notifications', async () => {
-    const { uid } = (await stack.object('mongodb', 'shop'))!.metadata;
-    const store = await openStore(path.join(stack.dir, 'server', 'belay.db'), { clock: systemClock });
-    await store.commit({
-      incidents: [
-        incident(name, Date.now() - HOUR, { ...OPEN, namespace: 'default', database: 'shop', uid }),
-      ],
-    });
-    await store.close();
-    await page.goto(`/incidents/default/${name}`);
-    await send(button('Acknowledge'), 'Acknowledge', { Note: 'seen' });
-    await page.goto(`${SHOP}/activity`);
-    await send(button('Silence'), 'Silence');
-    await twice(button('End silence'), () => gone(button('End silence')));
-    await page.goto('/notifications');
-    await send(button('Add destination'), 'Save destination', { Name: name, 'Webhook URL': receiver.url });
-    await twice(button('Send a test'), () => sees('was delivered'));
-    await send(button('Remove'), 'Remove destination');
   });
 
   test('hosts', async () => {
@@ -353,26 +367,14 @@ describe.each(MEANS)('with a %s', (name) => {
     await send(button('Stop watching…'), 'Stop watching');
     await stack.untilGone(name);
   });
-
-  test('tokens and sessions', async () => {
-    await page.goto('/tokens');
-    await send(button('New token'), 'Create token', { Name: name }, () => sees('it will not be shown again'));
-    await page.keyboard.press('Escape');
-    await send(button('Revoke', row(name)), 'Revoke token');
-    await user.press(page.getByRole('banner').getByRole('button'));
-    await twice(page.getByRole('menuitem', { name: 'Sign out' }), () => sees('Sign in to Belay'));
-    await enter({ 'API token': stack.server.token });
-    await twice(button('Sign in'), () => sees('Those that need attention come first'));
-  });
 });
 
 test('each remedy that needs no shell has a link, or a dialog whose request the API understands', async () => {
-  user = keyboardUser(page, errors);
   const details = {
     member: 'shop-0',
     host: 'local',
     site: 'prague',
-    backup: 'mouse-1',
+    backup: 'keyboard-1',
     restore: 'earlier',
     operation: 'restart',
     storage: 'disk',

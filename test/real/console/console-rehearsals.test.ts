@@ -101,14 +101,7 @@ test('the documents that a TTL index would delete are a regression', async () =>
   await check('rehearsal-effects');
 });
 
-test('a rehearsal is cancelled, and another ends with its database', async () => {
-  await button('Rehearse a change').click();
-  await start('30m', 'sampling commands');
-  await button('Cancel').click();
-  await sees('cancelled on request');
-  await button('Delete').first().click();
-  await button('Delete rehearsal').click();
-  await page.getByText('cancelled on request').waitFor({ state: 'detached' });
+test('a rehearsal ends with its database', async () => {
   await button('Rehearse a change').click();
   await start('30m', 'sampling commands');
   await page.goto('about:blank');

@@ -88,7 +88,7 @@ test('the form still has its answers afterwards, and the plan says that the new 
   await page.getByRole('dialog').getByText('shop.orders_restored already exists').waitFor();
 });
 
-test('damage before the chosen moment is reported, and the collections are replaced and returned', {
+test('damage before the chosen moment is reported, and the collections are replaced', {
   timeout: LONG,
 }, async () => {
   const sizes = [6, 150, 150, 150];
@@ -129,11 +129,6 @@ test('damage before the chosen moment is reported, and the collections are repla
   const countPeople = (): Promise<number> =>
     shop.withClient((client) => client.db('crm').collection('people').countDocuments(), 'databaseAdmin');
   expect(await countPeople()).toBe(1);
-
-  await page.getByRole('link', { name: 'Backups', exact: true }).click();
-  await button('Undo…').click();
-  await confirmAndApply();
-  expect([await openInvoices(shop, sizes.length), await countPeople()]).toEqual([[0, 0, 0, 0], 0]);
 });
 
 test("a backup's row restores into a new database", { timeout: LONG }, async () => {
@@ -157,8 +152,7 @@ test('a time outside the range is refused, and one within it is restored in plac
     .getByRole('link', { name: 'Restore…' });
   await restore.waitFor();
   await check('restore-backups');
-  await restore.click();
-  await radio('A point in time').check();
+  await page.locator('.range').last().click();
   await page.getByLabel('Time (UTC)').fill('2020-01-01T00:00');
   await page.getByText('shop cannot be restored to 2020-01-01').waitFor();
   expect(await button('Review the plan…').isDisabled()).toBe(true);

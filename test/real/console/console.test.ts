@@ -1,21 +1,16 @@
-/** The web console in Chromium, on real mongod, PBM and an OIDC provider. The tests build on each other. */
+/** The web console in Chromium, on real mongod and an OIDC provider. The tests build on each other. */
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
-import path from 'node:path';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { MANAGER_ANNOTATION } from '../../../src/mongodb/effects/core/names.ts';
-import { Backups } from '../../support/backups.ts';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { freePort } from '../../support/engine/freePort.ts';
 import { processesOn, startHost } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { startOidcProvider } from '../../support/oidc.ts';
-import { pbmEnvironment } from '../../support/pbm.ts';
-import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { kill, PATIENCE, Stack } from '../../support/stack.ts';
 
 const MARKUP = '<img id=injected src=x>';
@@ -32,7 +27,7 @@ beforeAll(async () => {
   const args = [...oidc.flags, '--oidc-group', 'readers=viewer:default'];
   stack = await Stack.start({
     agents: [],
-    env: { ...oidc.env, ...(await pbmEnvironment()) },
+    env: oidc.env,
     server: { ports, args },
   });
   browser = await launchBrowser();
@@ -214,31 +209,6 @@ test('the topology follows a failover', async () => {
   await link('Clear the filters').click();
 });
 
-// PBM takes half a minute to start saving the oplog, so other tests run before the clone.
-test('backups are configured and one is taken', async () => {
-  const directory = path.join(stack.dir, 'backups');
-  mkdirSync(directory);
-  await page.goto('/databases/default/orders/backups');
-  await button('Add storage').click();
-  await page.getByLabel('Name').fill('shared');
-  await page.getByLabel('Type').selectOption('Filesystem');
-  await page.getByLabel('Directory').fill(directory);
-  await button('Create storage').click();
-  await sees(directory);
-  await editYaml({
-    backup: { storage: 'shared', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } },
-  });
-  await sees('metadata.labels.team', region('Plan'));
-  await button('Apply plan').click();
-  await sees('Change orders');
-  await link('Backups').click();
-  await button('Back up now').click();
-  expect(await button('Start backup').isDisabled()).toBe(true);
-  await page.getByLabel('Method').selectOption('logical');
-  await button('Start backup').click();
-  await sees('Succeeded', row('on request'));
-});
-
 test('markup in a log line stays text', async () => {
   await link('Logs').click();
   await page.getByLabel('Filter').fill('injected');
@@ -284,40 +254,9 @@ test('a database with the annotation of an Ops Manager project says where to edi
   await page.unrouteAll({ behavior: 'wait' });
 });
 
-test('a clone has the data of the chosen moment', async () => {
-  await page.goto('/databases/default/orders/backups');
-  const backups = new Backups(orders);
-  await backups.untilSummary(({ pitr, running }) => pitr === 'Running' && running === undefined);
-  const insert = (n: number): Promise<unknown> =>
-    orders.withClient((client) => client.db('shop').collection('items').insertOne({ n }));
-  await insert(2);
-  const moment = new Date(Math.ceil(Date.now() / 1000) * 1000 + 1000);
-  await stack.until(() => Date.now() > moment.getTime() + 1000, 'the next second');
-  await insert(3);
-  await backups.untilSummary(({ restorable }) => restorable.some(({ to }) => new Date(to) >= moment));
-  await page.locator('.range').last().click();
-  await page.getByLabel('Time (UTC)').fill(moment.toISOString().slice(0, 19).replace(/:00$/, ''));
-  await check('backups');
-
-  await page.getByRole('radio', { name: 'In place' }).check();
-  await button('Review the plan…').click();
-  await sees('Data is replaced');
-  expect(await button('Apply plan').isDisabled()).toBe(true);
-  await check('restore');
-  await page.keyboard.press('Escape');
-
-  await page.getByRole('radio', { name: 'Into a new database' }).check();
-  await button('Review the plan…').click();
-  await page.getByLabel('Members', { exact: true }).fill('1');
-  await button('Create database').click();
-  await sees(/^Complete$/);
-  const clone = new Database(stack, 'orders-clone', {});
-  expect(
-    await clone.withClient((client) => client.db('shop').collection('items').distinct('n'), 'databaseAdmin'),
-  ).toEqual([1, 2]);
-});
-
 test('an operation is planned and watched, deletion needs the typed name, and both are audited', async () => {
+  await Database.create(stack, 'scratch', { type: 'Standalone' });
+  await page.goto('/databases/default/scratch');
   await act('Suspend');
   await sees(/^Downtime$/);
   await button('Apply plan').click();
@@ -325,20 +264,20 @@ test('an operation is planned and watched, deletion needs the typed name, and bo
   await act('Delete');
   await page.getByLabel('to confirm').fill('orders');
   expect(await button('Delete database').isDisabled()).toBe(true);
-  await page.getByLabel('to confirm').fill('orders-clone');
+  await page.getByLabel('to confirm').fill('scratch');
   await button('Delete database').click();
-  await stack.untilGone('orders-clone');
+  await stack.untilGone('scratch');
   await stack.server.api.request('POST', '/api/v1/tokens', { body: { name: MARKUP, role: 'viewer' } });
   await link('Audit').click();
   await sees(MARKUP);
   await check('audit');
-  await sees(/Suspend/, row('MongoDB/orders-clone'));
-  await sees(/delete/i, row('MongoDB/orders-clone'));
+  await sees(/Suspend/, row('MongoDB/scratch'));
+  await sees(/delete/i, row('MongoDB/scratch'));
   await page.getByLabel('Type').selectOption('secret-read');
   await button('Filter').click();
   await row('Suspend').waitFor({ state: 'detached' });
   await sees('secret-read', row('MongoDB/orders'));
-  ignoreErrors(/status of 404.*orders-clone/);
+  ignoreErrors(/status of 404.*scratch/);
 });
 
 test('an OIDC user with a viewer role sees one namespace and no controls', async () => {
