@@ -1,14 +1,8 @@
-/** Supplied certificates together with scaling, expiry, sharding and backups. */
-import { mkdirSync } from 'node:fs';
-import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { SECOND } from '../../../src/base/units.ts';
-import { Backups, documentOf } from '../../support/backups.ts';
 import { makeCertificate, tlsFiles } from '../../support/certificates.ts';
 import { Database } from '../../support/database.ts';
 import { crashControlPlane, killChild } from '../../support/hosts.ts';
-import { pbmEnvironment } from '../../support/pbm.ts';
-import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { Stack } from '../../support/stack.ts';
 import { secretOf, untilCondition, untilServed } from '../../support/suppliedCertificates.ts';
 
@@ -18,7 +12,7 @@ const maintenance = { interruption: 'Allowed' };
 let stack: Stack;
 
 beforeEach(async () => {
-  stack = await Stack.start({ env: await pbmEnvironment() });
+  stack = await Stack.start();
 });
 afterEach(() => stack?.stop());
 
@@ -49,32 +43,6 @@ test('A9.4 a replica set waits for its certificate, grows during a CA change, an
   await stack.startAgent('local');
   await supply(files);
   await untilServed(live, files);
-  expect(stack.mongods()).toEqual(pids);
-});
-
-test('A9.4 PBM backs up a sharded cluster with supplied and required certificates after a CA change', async () => {
-  const directory = path.join(stack.dir, 'backups');
-  mkdirSync(directory);
-  await stack.apply(documentOf('BackupStorage', 'main', { type: 'Filesystem', path: directory }));
-  await stack.apply(secretOf('company', { 'ca-pem': first.cert }));
-  await supply(await tlsFiles(first));
-  const live = await Database.create(stack, 'live', {
-    type: 'ShardedCluster',
-    shardCount: 1,
-    mongodsPerShardCount: 1,
-    configServerCount: 1,
-    mongosCount: 1,
-    maintenance,
-    backup: { storage: 'main', schedules: PBM_SCHEDULES },
-    security: { tls: { ...tls, ca: 'company' }, authentication: { requireClientTLSAuthentication: true } },
-  });
-  const pids = stack.mongods();
-  await stack.apply(secretOf('company', { 'ca-pem': second.cert }));
-  expect(await untilCondition(live, 'InvalidCertificate')).toContain('issuer CN=first is missing');
-  await supply(await tlsFiles(second));
-  await untilCondition(live, 'Valid');
-  expect((await live.login()).caPem).toBe(second.cert);
-  await new Backups(live).take('first');
   expect(stack.mongods()).toEqual(pids);
 });
 

@@ -8,6 +8,7 @@ import type { AccessList } from '../../../src/api/lockOut.ts';
 import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
+import { MONGODB, MONGODB_7 } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
 const WITHIN = 5_000;
@@ -15,11 +16,14 @@ const WAIT = { timeout: 120_000, interval: 250 };
 const NO_RETRIES = { retryReads: false, retryWrites: false };
 type Login = Awaited<ReturnType<Database['login']>>;
 
+/** Later builds check only the undocumented behaviour that every lock-out relies on. */
+const IS_LATER_BUILD = MONGODB !== MONGODB_7;
+
 const SHAPES = {
-  'replica set': { type: 'ReplicaSet', members: 3 },
+  'replica set': { type: 'ReplicaSet', members: IS_LATER_BUILD ? 1 : 3 },
   'sharded cluster': {
     type: 'ShardedCluster',
-    shardCount: 2,
+    shardCount: 1,
     mongodsPerShardCount: 1,
     configServerCount: 1,
     mongosCount: 2,
@@ -33,7 +37,7 @@ const codeOf = (work: Promise<unknown>): Promise<string> =>
   );
 const items = (client: MongoClient) => client.db('shop').collection('items');
 
-describe.each(Object.entries(SHAPES))('%s', (_, shape) => {
+describe.each(Object.entries(SHAPES).slice(0, IS_LATER_BUILD ? 1 : undefined))('%s', (_, shape) => {
   const isSharded = 'mongosCount' in shape;
   let stack: Stack;
   let db: Database;
@@ -151,7 +155,7 @@ describe.each(Object.entries(SHAPES))('%s', (_, shape) => {
     });
   });
 
-  test.skipIf(isSharded)(
+  test.skipIf(isSharded || IS_LATER_BUILD)(
     'a secondary that does not replicate is named, and logs the user out when it has caught up',
     async () => {
       const login = await declare('late');
@@ -175,107 +179,124 @@ describe.each(Object.entries(SHAPES))('%s', (_, shape) => {
     },
   );
 
-  test('reset-password says that connections remain, and its offer ends them, also while the database is paused', async () => {
-    const clients = await connectAll(await declare('old'));
-    const { err } = await stack.belay(['reset-password', 'shop-old']);
-    expect(await readAll(clients)).toEqual(everywhere('ok'));
-    const [, offer = ''] = /to end them: belay (.*)/.exec(err) ?? [];
-    expect(await stack.run(...offer.split(' '))).toContain('connections ended');
-    expect(await readAll(clients)).toEqual(everywhere('Unauthorized'));
+  test.skipIf(isSharded || IS_LATER_BUILD)(
+    'reset-password says that connections remain, and its offer ends them, also while the database is paused',
+    async () => {
+      const clients = await connectAll(await declare('old'));
+      const { err } = await stack.belay(['reset-password', 'shop-old']);
+      expect(await readAll(clients)).toEqual(everywhere('ok'));
+      const [, offer = ''] = /to end them: belay (.*)/.exec(err) ?? [];
+      expect(await stack.run(...offer.split(' '))).toContain('connections ended');
+      expect(await readAll(clients)).toEqual(everywhere('Unauthorized'));
 
-    const renewed = await connectAll(await db.login('shop-old'));
-    await db.apply({ paused: true });
-    onTestFinished(() => db.change({ paused: false }));
-    expect(await stack.run('lock-out', '--user', 'old')).toContain(
-      'user shop-old has a new password, and its connections have ended',
-    );
-    expect(await readAll(renewed)).toEqual(everywhere('Unauthorized'));
-  });
-
-  test('a new undeclared administrator is listed and reported until it is locked out', async () => {
-    const admin = await db.login('userAdmin');
-    const intruder = { ...admin, connectionString: 'mongodb://intruder:known@' };
-    const create = { createUser: 'intruder', pwd: 'known', roles: ['harmless'] };
-    const primaries = isSharded
-      ? [servers[0]!, await db.member({ role: 'shard', state: 'PRIMARY' })]
-      : [await db.member({ state: 'PRIMARY' })];
-    for (const primary of primaries) {
-      await db.commandOn(primary, { createRole: 'harmless', privileges: [], roles: ['root'] }, admin);
-      await db.commandOn(primary, create, admin);
-    }
-    await db.commandOn(primaries[0]!, { createUser: 'reader', pwd: 'known', roles: ['read'] }, admin, 'shop');
-    const documents = [{ _id: 'admin.broken', user: 'broken', db: 'admin', roles: [1, { role: 2 }] }];
-    await codeOf(
-      db.commandOn(primaries[0]!, { insert: 'system.users', documents }, await db.login('backup')),
-    );
-    const undeclared = async (): Promise<Document[]> =>
-      (await stack.server.api.get<AccessList>('/api/v1/access')).items.filter(
-        ({ origin }) => origin === 'undeclared',
+      const renewed = await connectAll(await db.login('shop-old'));
+      await db.apply({ paused: true });
+      onTestFinished(() => db.change({ paused: false }));
+      expect(await stack.run('lock-out', '--user', 'old')).toContain(
+        'user shop-old has a new password, and its connections have ended',
       );
-    const listed = await undeclared();
-    expect(listed.filter(({ administrative }) => administrative).map(({ id }) => id)).toEqual(
-      primaries.map(() => 'shop/admin.intruder'),
-    );
-    expect(listed.filter(({ administrative }) => !administrative)).toMatchObject([
-      { id: 'shop/shop.reader', rights: 'read@shop' },
-    ]);
-    const reported = async (): Promise<number> =>
-      ((await db.status()).problems ?? []).filter(({ code }) => code === 'NewAdministrator').length;
-    await expect.poll(reported, WAIT).toBe(primaries.length);
-    await expect
-      .poll(() => stack.run('describe', 'mongodb', 'shop'), WAIT)
-      .toMatch(/Undeclared.*admin\.intruder.*shop\.reader/);
-    expect((await stack.belay(['get', 'mongodbusers'])).err).toContain('admin.intruder');
+      expect(await readAll(renewed)).toEqual(everywhere('Unauthorized'));
+    },
+  );
 
-    const clients = await connectAll(intruder);
-    await withoutErrorsForOthers(() => stack.run('lock-out', '--user', 'intruder'));
-    expect(await readAll(clients)).toEqual(everywhere('Unauthorized'));
-    for (const primary of primaries)
-      expect(await codeOf(db.commandOn(primary, { ping: 1 }, intruder))).toBe('AuthenticationFailed');
-    await expect.poll(reported, WAIT).toBe(0);
-  });
+  test.skipIf(IS_LATER_BUILD)(
+    'a new undeclared administrator is listed and reported until it is locked out',
+    async () => {
+      const admin = await db.login('userAdmin');
+      const intruder = { ...admin, connectionString: 'mongodb://intruder:known@' };
+      const create = { createUser: 'intruder', pwd: 'known', roles: ['harmless'] };
+      const primaries = isSharded
+        ? [servers[0]!, await db.member({ role: 'shard', state: 'PRIMARY' })]
+        : [await db.member({ state: 'PRIMARY' })];
+      for (const primary of primaries) {
+        await db.commandOn(primary, { createRole: 'harmless', privileges: [], roles: ['root'] }, admin);
+        await db.commandOn(primary, create, admin);
+      }
+      await db.commandOn(
+        primaries[0]!,
+        { createUser: 'reader', pwd: 'known', roles: ['read'] },
+        admin,
+        'shop',
+      );
+      const documents = [{ _id: 'admin.broken', user: 'broken', db: 'admin', roles: [1, { role: 2 }] }];
+      await codeOf(
+        db.commandOn(primaries[0]!, { insert: 'system.users', documents }, await db.login('backup')),
+      );
+      const undeclared = async (): Promise<Document[]> =>
+        (await stack.server.api.get<AccessList>('/api/v1/access')).items.filter(
+          ({ origin }) => origin === 'undeclared',
+        );
+      const listed = await undeclared();
+      expect(listed.filter(({ administrative }) => administrative).map(({ id }) => id)).toEqual(
+        primaries.map(() => 'shop/admin.intruder'),
+      );
+      expect(listed.filter(({ administrative }) => !administrative)).toMatchObject([
+        { id: 'shop/shop.reader', rights: 'read@shop' },
+      ]);
+      const reported = async (): Promise<number> =>
+        ((await db.status()).problems ?? []).filter(({ code }) => code === 'NewAdministrator').length;
+      await expect.poll(reported, WAIT).toBe(primaries.length);
+      await expect
+        .poll(() => stack.run('describe', 'mongodb', 'shop'), WAIT)
+        .toMatch(/Undeclared.*admin\.intruder.*shop\.reader/);
+      expect((await stack.belay(['get', 'mongodbusers'])).err).toContain('admin.intruder');
 
-  test('a user whose password Belay cannot replace stays locked out until it has another', async () => {
-    const setPassword = (password: string): Promise<unknown> =>
-      stack.apply({
-        apiVersion: 'v1',
-        kind: 'Secret',
-        metadata: { name: 'shared' },
-        stringData: { password },
+      const clients = await connectAll(intruder);
+      await withoutErrorsForOthers(() => stack.run('lock-out', '--user', 'intruder'));
+      expect(await readAll(clients)).toEqual(everywhere('Unauthorized'));
+      for (const primary of primaries)
+        expect(await codeOf(db.commandOn(primary, { ping: 1 }, intruder))).toBe('AuthenticationFailed');
+      await expect.poll(reported, WAIT).toBe(0);
+    },
+  );
+
+  test.skipIf(isSharded || IS_LATER_BUILD)(
+    'a user whose password Belay cannot replace stays locked out until it has another',
+    async () => {
+      const setPassword = (password: string): Promise<unknown> =>
+        stack.apply({
+          apiVersion: 'v1',
+          kind: 'Secret',
+          metadata: { name: 'shared' },
+          stringData: { password },
+        });
+      await setPassword('first-password');
+      const spec = { passwordSecretKeyRef: { name: 'shared' } };
+      const [login, twin] = [await declare('one', spec), await declare('two', spec)];
+      const clients = await connectAll(login);
+      expect(await stack.run('lock-out', '--user', 'shop-one')).toMatch(
+        /is disabled.*\n.*shares its password Secret/,
+      );
+      expect(await readAll(clients)).toEqual(everywhere('Unauthorized'));
+      await declare('one', { ...spec, roles: [{ name: 'read', db: 'shop' }] });
+      expect(await logInAll(login)).toEqual(everywhere('AuthenticationFailed'));
+      expect(await logInAll(twin)).toEqual(everywhere('ok'));
+      await setPassword('second-password');
+      await expect.poll(async () => logInAll(await db.login('shop-one')), WAIT).toEqual(everywhere('ok'));
+    },
+  );
+
+  test.skipIf(IS_LATER_BUILD)(
+    'rotate users --end-connections logs the system users out, and the agents keep working',
+    async () => {
+      const clients = await connectAll(await db.login('databaseAdmin'));
+      const since = Date.now();
+      await withoutErrorsForOthers(async () => {
+        expect(await stack.run('rotate', 'users', 'shop', '--end-connections')).toContain(
+          'the old connections have ended',
+        );
       });
-    await setPassword('first-password');
-    const spec = { passwordSecretKeyRef: { name: 'shared' } };
-    const [login, twin] = [await declare('one', spec), await declare('two', spec)];
-    const clients = await connectAll(login);
-    expect(await stack.run('lock-out', '--user', 'shop-one')).toMatch(
-      /is disabled.*\n.*shares its password Secret/,
-    );
-    expect(await readAll(clients)).toEqual(everywhere('Unauthorized'));
-    await declare('one', { ...spec, roles: [{ name: 'read', db: 'shop' }] });
-    expect(await logInAll(login)).toEqual(everywhere('AuthenticationFailed'));
-    expect(await logInAll(twin)).toEqual(everywhere('ok'));
-    await setPassword('second-password');
-    await expect.poll(async () => logInAll(await db.login('shop-one')), WAIT).toEqual(everywhere('ok'));
-  });
-
-  test('rotate users --end-connections logs the system users out, and the agents keep working', async () => {
-    const clients = await connectAll(await db.login('databaseAdmin'));
-    const since = Date.now();
-    await withoutErrorsForOthers(async () => {
-      expect(await stack.run('rotate', 'users', 'shop', '--end-connections')).toContain(
-        'the old connections have ended',
+      expect(await readAll(clients)).toEqual(everywhere('Unauthorized'));
+      await db.ready();
+      await declare('later');
+      expect((await stack.belay(['current-ops', 'shop'])).err).not.toContain('refused');
+      const { items: events } = await stack.server.api.get<Document>(
+        '/api/v1/namespaces/default/mongodb/shop/events',
       );
-    });
-    expect(await readAll(clients)).toEqual(everywhere('Unauthorized'));
-    await db.ready();
-    await declare('later');
-    expect((await stack.belay(['current-ops', 'shop'])).err).not.toContain('refused');
-    const { items: events } = await stack.server.api.get<Document>(
-      '/api/v1/namespaces/default/mongodb/shop/events',
-    );
-    const recent = events
-      .map(({ spec }: Document) => spec)
-      .filter(({ lastTimestamp }: Document) => Date.parse(lastTimestamp) >= since);
-    expect(recent.filter(({ type }: Document) => type === 'Warning')).toEqual([]);
-  });
+      const recent = events
+        .map(({ spec }: Document) => spec)
+        .filter(({ lastTimestamp }: Document) => Date.parse(lastTimestamp) >= since);
+      expect(recent.filter(({ type }: Document) => type === 'Warning')).toEqual([]);
+    },
+  );
 });

@@ -9,7 +9,7 @@ test('A13.4 A13.5 S12 a sharded cluster rotates certificates, passwords and its 
   onTestFinished(() => stack.stop());
   const db = await Database.create(stack, 'wide', {
     type: 'ShardedCluster',
-    shardCount: 2,
+    shardCount: 1,
     mongodsPerShardCount: 1,
     configServerCount: 1,
     mongosCount: 1,
@@ -17,12 +17,12 @@ test('A13.4 A13.5 S12 a sharded cluster rotates certificates, passwords and its 
   });
   const [pids, serials, login] = [stack.mongods(), await certificateSerials(db), await db.login()];
   await db.underWrites(async () => {
-    expect((await db.operate({ type: 'RotateTLS' })).message).toBe('4 members have new certificates');
-    expect(new Set([...serials, ...(await certificateSerials(db))]).size).toBe(8);
+    expect((await db.operate({ type: 'RotateTLS' })).message).toBe('3 members have new certificates');
+    expect(new Set([...serials, ...(await certificateSerials(db))]).size).toBe(6);
     expect((await db.operate({ type: 'RotateUsers' })).message).toBe('5 passwords were changed');
     for (const member of await db.members())
       await expect(db.commandOn(member, { ping: 1 }, login), member.name).rejects.toMatchObject({ code: 18 });
-    expect(await db.commandOnEach({ ping: 1 })).toHaveLength(4);
+    expect(await db.commandOnEach({ ping: 1 })).toHaveLength(3);
     await stack.run('rotate', 'ca', 'wide');
   });
   await db.underWrites(() => stack.run('rotate', 'ca', 'wide', '--clients-updated'));

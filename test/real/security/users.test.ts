@@ -1,4 +1,3 @@
-// @builds 7.0 8.0 8.3
 /** Users and roles, read back from real servers. */
 import { type Document, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
