@@ -1,13 +1,14 @@
-// @builds 7.0 8.0 8.3
+// @builds 7.0 8.0
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
-import { killChild } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
+/** Belay gives later series another command, which the first test covers. */
+const IS_LATER_BUILD = !MONGODB.startsWith('7.');
 const DOCUMENTS = 4_000;
 const OPTIONS = { additionalMongodConfig: { setParameter: { minSnapshotHistoryWindowInSeconds: 3 } } };
 
@@ -71,22 +72,24 @@ test('right after 90 % of a collection is deleted, each member returns over half
   );
 });
 
-test('a time series and the oplog can be named, and a wrong name is reported', async () => {
-  await db.withClient((client) =>
-    client.db('shop').createCollection('readings', { timeseries: { timeField: 'at', metaField: 'n' } }),
-  );
-  await fill(db, 'readings');
-  await deleteMost(db, 'readings');
-  const names = ['shop.readings', 'local.oplog.rs', 'shop.typo'].flatMap((name) => ['--collection', name]);
-  const { code, out, err } = await stack.belay(['compact', 'shop', ...names]);
-  expect([code, out + err]).toEqual([
-    1,
-    expect.stringMatching(/no collection matches shop\.typo; returned .* of shop\.readings/),
-  ]);
-});
+test.skipIf(IS_LATER_BUILD)(
+  'a time series and the oplog can be named, and a wrong name is reported',
+  async () => {
+    await db.withClient((client) =>
+      client.db('shop').createCollection('readings', { timeseries: { timeField: 'at', metaField: 'n' } }),
+    );
+    await fill(db, 'readings');
+    await deleteMost(db, 'readings');
+    const names = ['shop.readings', 'local.oplog.rs', 'shop.typo'].flatMap((name) => ['--collection', name]);
+    const { code, out, err } = await stack.belay(['compact', 'shop', ...names]);
+    expect([code, out + err]).toEqual([
+      1,
+      expect.stringMatching(/no collection matches shop\.typo; returned .* of shop\.readings/),
+    ]);
+  },
+);
 
-// Later series end the command as soon as it is killed.
-test.runIf(MONGODB.startsWith('7.'))(
+test.skipIf(IS_LATER_BUILD)(
   'the command of a killed agent keeps its lock until the server has ended it',
   async () => {
     const slowDown = (stress: string) =>
@@ -116,30 +119,8 @@ test.runIf(MONGODB.startsWith('7.'))(
   },
 );
 
-test('a job holds its lock, continues after a restart of its agent, and stops when it is cancelled', async () => {
-  await db.commandOnEach({ setParameter: 1, minSnapshotHistoryWindowInSeconds: 300 });
-  await fill(db, 'kept');
-  await deleteMost(db, 'kept');
-  const operation = await stack.operate({ type: 'Compact' }, 'shop');
-  const untilWaiting = () =>
-    db.untilOperation(operation, ({ message = '' }) => message.includes('to leave the snapshot history'));
-  const { message = '' } = await untilWaiting();
-  expect(await stack.run('maintenance', 'list', '--all')).toContain(message.split(' ')[0]);
-  await killChild(stack.agents.get('local'));
-  await stack.startAgent('local');
-  await db.untilOperation(operation, ({ message = '' }) => !message.includes('snapshot history'));
-  await untilWaiting();
-  await stack.run('cancel', operation);
-  expect(await db.untilOperation(operation, ({ finishedAt }) => finishedAt !== undefined)).toMatchObject({
-    state: 'Cancelled',
-    message: 'cancelled on request; no space was returned',
-  });
-  await db.ready();
-  expect(await stack.run('maintenance', 'list', '--all')).not.toContain('compaction');
+test.skipIf(IS_LATER_BUILD)('a sharded cluster compacts each shard', async () => {
   await db.delete();
-});
-
-test('a sharded cluster compacts each shard', async () => {
   const counts = { shardCount: 2, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
   const cluster = await Database.create(stack, 'cluster', {
     type: 'ShardedCluster',

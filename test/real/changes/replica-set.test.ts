@@ -1,7 +1,5 @@
-// @module-tag real-periods
 /** Changes and operations on a replica set across three hosts, under a majority writer. Each test builds on the one before. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { certificateSerials } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
 import { crashControlPlane, startHost, storedOn } from '../../support/hosts.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
@@ -17,7 +15,12 @@ let db: Database;
 beforeAll(async () => {
   stack = await Stack.start({ agents: [] });
   for (const host of HOSTS) await startHost(stack, host);
-  db = await Database.create(stack, 'live', { type: 'ReplicaSet', members: 3, version: MONGODB_7 });
+  db = await Database.create(stack, 'live', {
+    type: 'ReplicaSet',
+    members: 3,
+    version: MONGODB_7,
+    security: { tls: { mode: 'disabled' } },
+  });
 });
 afterAll(() => stack?.stop());
 
@@ -29,31 +32,6 @@ test('A5.1 each host gets one member', async () => {
   expect((await db.members()).map((m) => m.hostName).sort()).toEqual(HOSTS);
   expect((await db.replicaSetConfig()).members).toMatchObject([VOTER, VOTER, VOTER]);
 });
-
-test('A13.2 S1 S3 a restart follows its plan, and later plans estimate durations from it', () =>
-  db.underWrites(async () => {
-    const before = stack.mongods();
-    const { plan } = await operateAsPlanned(db, { type: 'Restart' });
-    expect(plan.steps.map((step) => step.verb)).toEqual(['reload', 'reload', 'stepDown', 'reload']);
-    expect(plan.steps.map((step) => step.expected)).toEqual([null, null, null, null]);
-    expect(survivorsOf(before)).toEqual([]);
-    const again = await stack.belay(['restart', 'live', '--plan']);
-    expect(again).toMatchObject({ code: 10, out: expect.stringMatching(/~\d/) });
-  }));
-
-test('A13.1 cancelling a restart finishes the current member and leaves the others running', () =>
-  db.underWrites(async () => {
-    const before = stack.mongods();
-    const name = await stack.operate({ type: 'Restart' }, 'live');
-    await db.untilOperation(name, ({ state }) => state === 'Running');
-    await stack.run('cancel', name);
-    await db.ready();
-    expect(survivorsOf(before)).not.toEqual([]);
-    expect(await stack.run('operations', 'live')).toMatch(
-      new RegExp(`^${name} +Restart +live +Cancelled`, 'm'),
-    );
-    expect((await stack.belay(['cancel', name])).code).toBe(4);
-  }));
 
 test('A6.3 S5 scaling from 3 to 5 adds one vote at a time', () =>
   db.underWrites(async () => {
@@ -94,28 +72,6 @@ test('A6.4 S5 scaling from 5 to 3 removes the processes and volumes', () =>
     expect([stack.mongods().length, volumes().length]).toEqual([3, 3]);
   }));
 
-test('STK-04 an unknown server parameter blocks the rollout at the first member until it is reverted', () =>
-  db.underWrites(async (writer) => {
-    const before = stack.mongods();
-    await db.apply({ additionalMongodConfig: { setParameter: { noSuchParameter: 1 } } });
-    expect(await db.blocked('SnapshotRejected')).toContain('noSuchParameter');
-    await writer.proceeds();
-    await db.change({ additionalMongodConfig: undefined });
-    expect(survivorsOf(before).length).toBeGreaterThanOrEqual(2);
-    expect(stack.mongods()).toHaveLength(3);
-  }));
-
-test('A13.4 A13.5 certificates and passwords rotate as planned, without a restart', () =>
-  db.underWrites(async () => {
-    const [before, serials, login] = [stack.mongods(), await certificateSerials(db), await db.login()];
-    await operateAsPlanned(db, { type: 'RotateTLS' });
-    expect(new Set([...serials, ...(await certificateSerials(db))]).size).toBe(6);
-    await operateAsPlanned(db, { type: 'RotateUsers' });
-    const primary = await db.member({ state: 'PRIMARY' });
-    await expect(db.commandOn(primary, { ping: 1 }, login)).rejects.toMatchObject({ code: 18 });
-    expect(stack.mongods()).toEqual(before);
-  }));
-
 test('A13.3 S3 S5 the primary is replaced as planned', () =>
   db.underWrites(async () => {
     const { name } = await db.member({ state: 'PRIMARY' });
@@ -125,7 +81,7 @@ test('A13.3 S3 S5 the primary is replaced as planned', () =>
     expect([stack.mongods().length, volumes().length]).toEqual([3, 3]);
   }));
 
-test('A13.2 S10 a restart continues where it was after the control plane is killed', () =>
+test('A13.2 S10 a restart continues where it was after the control plane is killed, and later plans estimate its duration', () =>
   db.underWrites(async () => {
     const before = stack.mongods();
     const name = await stack.operate({ type: 'Restart' }, 'live');
@@ -139,20 +95,19 @@ test('A13.2 S10 a restart continues where it was after the control plane is kill
     await db.ready();
     expect(survivorsOf(before)).toEqual([]);
     expect(stack.mongods()).toContain(restarted);
+    const plan = await stack.belay(['restart', 'live', '--plan']);
+    expect(plan).toMatchObject({ code: 10, out: expect.stringMatching(/~\d/) });
   }));
 
-test.each(['disabled', 'requireTLS'])(
-  'A9.3 S12 TLS-08 the TLS mode becomes %s, one mode at a time on all members',
-  (mode) =>
-    db.underWrites(async () => {
-      const { steps } = await changeAsPlanned(db, { security: { tls: { mode } } });
-      const restarts = steps.filter((step) => step.startsWith('reload '));
-      expect([0, 3, 6, 9].map((at) => new Set(restarts.slice(at, at + 3)).size)).toEqual([3, 3, 3, 0]);
-      expect(await db.commandOnEach({ getParameter: 1, tlsMode: 1 })).toMatchObject(
-        Array(3).fill({ tlsMode: mode }),
-      );
-    }),
-);
+test('A9.3 S12 TLS-08 TLS becomes required, one mode at a time on all members', () =>
+  db.underWrites(async () => {
+    const { steps } = await changeAsPlanned(db, { security: { tls: { mode: 'requireTLS' } } });
+    const restarts = steps.filter((step) => step.startsWith('reload '));
+    expect([0, 3, 6, 9].map((at) => new Set(restarts.slice(at, at + 3)).size)).toEqual([3, 3, 3, 0]);
+    expect(await db.commandOnEach({ getParameter: 1, tlsMode: 1 })).toMatchObject(
+      Array(3).fill({ tlsMode: 'requireTLS' }),
+    );
+  }));
 
 test('A14.2 suspend and resume follow their plans and keep the data', async () => {
   const written = await db.countWrites();

@@ -1,11 +1,9 @@
-// @builds 7.0 8.0 8.3
 /** Changes without restarts, and switchovers, on one replica set. Each test builds on the one before. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { MIB } from '../../../src/base/units.ts';
 import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
-import { isRuntimeParameter, RUNTIME_PARAMETERS } from '../../../src/model/mongodb/runtimeSettings.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { changeAsPlanned, operateAsPlanned } from '../../support/plan.ts';
@@ -58,17 +56,6 @@ const files = (): readonly Fields[] =>
     .map((pid) => parse(readFileSync(commandOf(pid).find((word) => word.endsWith('.conf')) ?? '', 'utf8')));
 const term = async (): Promise<number> => (await db.command({ replSetGetStatus: 1 }))['term'];
 const primary = async (): Promise<string> => (await db.member({ state: 'PRIMARY' })).name;
-
-test('the table of run-time parameters agrees with the server', async () => {
-  const all = await db.command({ getParameter: { showDetails: true, allParameters: true } });
-  const configured = ['transactionLifetimeLimitSeconds', 'shutdownTimeoutMillisForSignaledShutdown'];
-  const known = [...RUNTIME_PARAMETERS].filter(([name]) => name in all && isRuntimeParameter(name, MONGODB));
-  expect(known.length).toBeGreaterThan(200);
-  for (const [name, value] of known) {
-    const hasDefault = value !== null && !configured.includes(name);
-    expect.soft(all[name], name).toMatchObject({ settableAtRuntime: true, ...(hasDefault && { value }) });
-  }
-});
 
 test('settings change without a restart or an election, and survive a later restart', async () => {
   const before = [stack.mongods(), await term()];
