@@ -198,14 +198,18 @@ export async function startUnderWriter(daemon: Daemon) {
   return { child, writer };
 }
 
-export async function stopTenTimes(daemon: Daemon): Promise<void> {
+type Stop = readonly [moment: keyof typeof MOMENTS, signal: 'SIGTERM' | 'SIGKILL'];
+
+const EVERY_STOP: readonly Stop[] = (['snapshot', 'proof', 'compaction', 'any'] as const).flatMap(
+  (moment) => [[moment, 'SIGTERM'] as const, [moment, 'SIGKILL'] as const],
+);
+
+/** The daemons share the jobs, so each takes some of the stops. With BELAY_ALL_STOPS=1, each takes all. */
+export async function stopDuring(daemon: Daemon, ...stops: readonly Stop[]): Promise<void> {
   let { child, writer } = await startUnderWriter(daemon);
   let orderlyStops = 0;
 
-  async function restartDuring(
-    moment: keyof typeof MOMENTS,
-    signal: NodeJS.Signals = 'SIGTERM',
-  ): Promise<void> {
+  async function restartDuring([moment, signal]: Stop): Promise<void> {
     await MOMENTS[moment]();
     const isMachineStop = daemon.isService && signal === 'SIGTERM' && orderlyStops++ % 2 === 0;
     const stopsMember = daemon.isContainer || isMachineStop;
@@ -221,13 +225,10 @@ export async function stopTenTimes(daemon: Daemon): Promise<void> {
     await writer.proceeds();
   }
 
-  for (const moment of ['snapshot', 'proof', 'compaction'] as const) {
-    await restartDuring(moment);
-    if (moment === 'compaction') await idle();
-    await restartDuring(moment, 'SIGKILL');
-    if (moment === 'proof') await idle();
+  for (const each of process.env['BELAY_ALL_STOPS'] ? EVERY_STOP : stops) {
+    if (each[0] === 'compaction') await idle();
+    await restartDuring(each);
   }
-  for (let count = 0; count < 4; count++) await restartDuring('any');
   await idle();
   await eventually(() => expect(leftovers()).toEqual([]));
   expect(await writer.stop()).toMatchObject({ lost: 0 });

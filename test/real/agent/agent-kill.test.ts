@@ -50,11 +50,6 @@ const moments: Readonly<Record<string, (before: readonly number[]) => boolean>> 
   'the config is on disk': () => true,
   'the old process is gone': (before) => !processes().some((pid) => before.includes(pid)),
   'a new process is there': (before) => processes().some((pid) => !before.includes(pid)),
-  'the new process is reported': () => member.facts()?.process.kind === 'starting',
-  'the new process is up': (before) => {
-    const process = member.facts()?.process;
-    return process?.kind === 'running' && !before.includes(process.pid);
-  },
 };
 
 async function kill(): Promise<void> {

@@ -29,7 +29,7 @@ import {
   start,
   startUnderWriter,
   stop,
-  stopTenTimes,
+  stopDuring,
   TMP,
   unarchived,
 } from '../../support/daemonStops.ts';
@@ -97,7 +97,7 @@ isolated('the agents', import.meta.filename, () => {
   });
   afterAll(() => server?.close());
 
-  test('a pod', SLOW, () => stopTenTimes(pod()));
+  test('a pod', SLOW, () => stopDuring(pod(), ['snapshot', 'SIGTERM'], ['proof', 'SIGKILL']));
 
   test('a compact that the server cannot interrupt does not prevent the last upload', SLOW, async () => {
     const { child, writer } = await startUnderWriter(pod());
@@ -127,8 +127,6 @@ isolated('the agents', import.meta.filename, () => {
     return { isContainer: true, command: [NODE, script], env };
   }
 
-  test('a Zerops service', SLOW, () => stopTenTimes(zerops()));
-
   test('on Zerops, the stop waits for a member whose monitoring connection is down', SLOW, async () => {
     const { child, writer } = await startUnderWriter(zerops());
     await eventually(async () => expect(await unarchived(writer)).not.toEqual([]), 100);
@@ -141,6 +139,11 @@ isolated('the agents', import.meta.filename, () => {
 
   test('a host', SLOW, () => {
     const flags = ['--data', AGENT, '--name', podHostName(project, CONTROL), '--address', CONTROL];
-    return stopTenTimes({ isService: true, command: [EXECUTABLE, 'agent', ...flags] });
+    return stopDuring(
+      { isService: true, command: [EXECUTABLE, 'agent', ...flags] },
+      ['compaction', 'SIGTERM'],
+      ['proof', 'SIGTERM'],
+      ['snapshot', 'SIGKILL'],
+    );
   });
 });

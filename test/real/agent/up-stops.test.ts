@@ -9,7 +9,7 @@ import {
   SLOW,
   SPEC,
   STORAGE,
-  stopTenTimes,
+  stopDuring,
 } from '../../support/daemonStops.ts';
 import { CONTROL, isolated } from '../../support/namespaces.ts';
 
@@ -33,8 +33,8 @@ isolated('belay up', import.meta.filename, () => {
   });
 
   test('in a container', SLOW, () =>
-    stopTenTimes({ isContainer: true, command: [...command, '--container'] }),
+    stopDuring({ isContainer: true, command: [...command, '--container'] }, ['snapshot', 'SIGTERM']),
   );
 
-  test('in a terminal', SLOW, () => stopTenTimes({ command }));
+  test('in a terminal', SLOW, () => stopDuring({ command }, ['any', 'SIGTERM'], ['compaction', 'SIGKILL']));
 });

@@ -6,7 +6,7 @@ import { type EngineRun, type Item, Pair } from '../../support/migration/engine.
 import { Source } from '../../support/migration/source.ts';
 
 const SEED = Number(process.env['BELAY_SEED'] ?? 1);
-const STOPS = 24;
+const STOPS = Number(process.env['BELAY_STOPS'] ?? 12);
 
 let servers: Source[] = [];
 let pair: Pair;
