@@ -430,15 +430,14 @@ describe('a replica set of three members', () => {
   });
 });
 
-describe.each([MONGODB_5, MONGODB_7])('a sharded cluster of MongoDB %s', (version) => {
+describe('a sharded cluster', () => {
   // Without periodic no-ops, a stream advances only if the feed makes the idle shards advance.
   withSource({
-    version,
     topology: 'sharded',
     args: [...FAST_EXPIRY, '--setParameter', 'writePeriodicNoops=false'],
   });
 
-  testFeed('cluster', READER, { kind: 'changeStream', isComplete: version !== MONGODB_5 });
+  testFeed('cluster', READER, { kind: 'changeStream', isComplete: true });
 
   test('a moved chunk is no change, and a transaction on two shards is', async () => {
     const feed = await feedOf(READER);

@@ -1,4 +1,4 @@
-// @builds 7.0 8.0 8.3
+// @builds 8.0 8.3
 /** A migration within one release, under a writer. */
 import { expect, onTestFinished, test } from 'vitest';
 import { differencesFrom } from '../../support/migration/equality.ts';

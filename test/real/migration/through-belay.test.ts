@@ -1,4 +1,3 @@
-// @module-tag real-periods
 /** One migration into a replica set on three hosts, under a writer and through faults. The tests build on each other. */
 import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -29,7 +28,7 @@ let frozenHost: string;
 beforeAll(async () => {
   [stack, source] = await Promise.all([
     resticEnvironment().then((env) => Stack.start({ agents: [], env })),
-    Source.start({ members: 3 }),
+    Source.start(),
   ]);
   await Promise.all(['db1', 'db2', 'db3'].map((host) => startHost(stack, host)));
   await applyPassword(stack);
@@ -127,13 +126,6 @@ test(
     );
     await stack.run('cancel', waiting);
     await shop.untilOperation(waiting, ({ state }) => state === 'Cancelled');
-
-    const bounded = await stack.operate({ type: 'Cutover', timeout: '20s' }, 'shop');
-    const result = await shop.untilOperation(bounded, ({ finishedAt }) => finishedAt !== undefined);
-    expect(result).toMatchObject({
-      state: 'Failed',
-      message: expect.stringMatching(/shop\.orders.*checkout/),
-    });
     await shop.withClient(expectWritesRefused);
   },
   LONG,

@@ -1,25 +1,26 @@
-/** A migration turns a sharded cluster into a replica set and the reverse, under the busy workload. A standalone server moves too. */
+/** Migrations to a later release: of long-lived deployments under the busy workload, and of a standalone server. */
+import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { BUSY_MEMBER } from '../../support/comparison/busy.ts';
+import { killChild } from '../../support/hosts.ts';
 import { startBusySource } from '../../support/migration/busySource.ts';
 import { differencesFrom } from '../../support/migration/equality.ts';
 import { MigratedDatabase } from '../../support/migration/migrated.ts';
 import { Source, WRITER } from '../../support/migration/source.ts';
-import { MONGODB_5, MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB_5, MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { ONE_MEMBER, range } from '../../support/restores.ts';
-import { Stack } from '../../support/stack.ts';
+import { kill, Stack } from '../../support/stack.ts';
 
 const REPLICA_SET = { ...ONE_MEMBER, ...BUSY_MEMBER, version: MONGODB_7 };
-const CLUSTER = {
-  type: 'ShardedCluster',
-  version: MONGODB_7,
-  shardCount: 2,
-  mongodsPerShardCount: 1,
-  configServerCount: 1,
-  mongosCount: 1,
-  shard: BUSY_MEMBER,
-  maintenance: { interruption: 'Allowed' },
-};
+
+/** The long-lived set commits without its journal, so a crash could undo a committed write, which ends a migration. */
+async function journalMajorityWrites(client: MongoClient): Promise<void> {
+  const admin = client.db('admin');
+  const { config } = await admin.command({ replSetGetConfig: 1 });
+  const changed = { ...config, version: config.version + 1, writeConcernMajorityJournalDefault: true };
+  await admin.command({ replSetReconfig: changed });
+  await admin.command({ fsync: 1 });
+}
 
 let stack: Stack;
 
@@ -28,16 +29,42 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-test.each([
-  ['a sharded cluster becomes a replica set', 'sharded', REPLICA_SET],
-  ['a replica set becomes a sharded cluster', 'replicaSet', CLUSTER],
-] as const)('%s', async (_, topology, spec) => {
+test('a replica set moves from 5.0 to 7.0, although the agent and both primaries are killed', async () => {
   const { source, client, busy, everyOperation, untilExpired, stop } = await startBusySource(
-    MONGODB_7,
-    topology,
+    MONGODB_5,
+    'replicaSet',
   );
   onTestFinished(stop);
-  const db = await MigratedDatabase.start(stack, topology.toLowerCase(), source, spec);
+  const db = await MigratedDatabase.start(stack, 'five', source, REPLICA_SET);
+  await db.untilStatus(
+    'copies',
+    ({ migration }) => migration?.progress?.doneBytes || migration?.stage === 'Following',
+  );
+  await busy.during(
+    (async () => {
+      await killChild(stack.agents.get('local'));
+      await stack.startAgent('local');
+      await everyOperation();
+      kill(db.pidOf(await db.member({}))!);
+      await db.caughtUp();
+    })(),
+  );
+  await journalMajorityWrites(client);
+  await source.killPrimary();
+  await busy.during(db.caughtUp());
+  await untilExpired();
+  await db.cutOver();
+  expect(await differencesFrom(client, db)).toEqual([]);
+  await db.delete();
+});
+
+test('a sharded cluster of 7.0 becomes a replica set of 8.0', async () => {
+  const { source, client, busy, everyOperation, untilExpired, stop } = await startBusySource(
+    MONGODB_7,
+    'sharded',
+  );
+  onTestFinished(stop);
+  const db = await MigratedDatabase.start(stack, 'sharded', source, { ...REPLICA_SET, version: MONGODB_8 });
   await db.untilStatus(
     'copies',
     ({ migration }) => migration !== undefined && migration.stage !== 'Preparing',
@@ -59,7 +86,7 @@ test.each([
   await busy.during(
     (async () => {
       await everyOperation();
-      if (topology === 'sharded') await spread();
+      await spread();
       await db.caughtUp();
     })(),
   );
@@ -96,4 +123,20 @@ test('a standalone server moves without writes, and a write during the copy is n
     (status) => status.migration?.lateWrites?.count,
   );
   expect(migration?.lateWrites?.namespaces).toEqual(['shop.orders']);
+});
+
+test('a capped collection ends equal although the oplog of FCV 4.4 omits its evictions', async () => {
+  const source = await Source.start({ version: MONGODB_5 });
+  onTestFinished(() => source.stop());
+  const client = await source.connect();
+  await client.db('admin').command({ setFeatureCompatibilityVersion: '4.4' });
+  const log = await client.db('shop').createCollection('log', { capped: true, size: 65_536, max: 5 });
+  const append = () => log.insertMany([{}, {}, {}]);
+  await append();
+  const db = await MigratedDatabase.start(stack, 'evicting', source);
+  await db.caughtUp();
+  await append();
+  await append();
+  await db.cutOver();
+  expect(await differencesFrom(client, db)).toEqual([]);
 });
