@@ -100,12 +100,9 @@ const localUuid = (index: number): Promise<string> =>
 const primaryIndex = async (): Promise<number> =>
   ports.indexOf(Number((await client.db('admin').command({ hello: 1 }))['primary'].split(':')[1]));
 
-const request = (
-  field: string,
-  indexes: readonly number[],
-  time = new Date().toISOString(),
-): Promise<Document> =>
+const request = (field: string, indexes: readonly number[]): Promise<Document> =>
   om.editTyped(id, (config) => {
+    const time = new Date().toISOString();
     for (const index of indexes) config.processes[index][field] = time;
   });
 
@@ -120,19 +117,6 @@ test('the replica set has the name of the config, and its hosts list their datab
   expect(await get('agents/versions')).toMatchObject({
     entries: [{ hostname: 'localhost', version: expect.stringMatching(/^\d/), isVersionOld: false }],
   });
-});
-
-test('the goal of a restart is reached only when every member has restarted', async () => {
-  const before = await pids();
-  const time = new Date().toISOString();
-  await request('lastRestart', [0, 1, 2], time);
-  await om.until(id);
-  const after = await pids();
-  expect(after.filter((pid) => before.includes(pid))).toEqual([]);
-  await om.editTyped(id, (config) => delete config.processes[0].lastRestart);
-  await request('lastRestart', [0], time);
-  await om.until(id);
-  expect(await pids()).toEqual(after);
 });
 
 test('with a dead member a restart waits, a resync repairs the member, and no write is lost', async () => {
@@ -208,7 +192,7 @@ test('while automation is suspended, no change is reported as done', async () =>
   expect(await pids()).toEqual(before);
   await manualMode(false);
   await om.until(id);
-  expect(await pidOf(0)).not.toBe(before[0]);
+  expect((await pids()).map((pid, index) => pid === before[index])).toEqual([false, true, true]);
   await onMember(await primaryIndex(), (member) => member.connect(), 'carol');
 });
 

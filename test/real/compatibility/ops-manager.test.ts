@@ -1,4 +1,3 @@
-// @module-tag real-periods
 /** Two control planes on one PostgreSQL, driven through the Ops Manager API. One pod agent runs all of a project's ports. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';

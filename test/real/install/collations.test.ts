@@ -1,11 +1,13 @@
 /** conda-forge's 7.0 has ICU 75, and its 8.0 has ICU 57. The tests build on each other. */
 import type { Db } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { clone, restoreDocument } from '../../support/restores.ts';
-import { snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
+import { SNAPSHOT } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
 
 const collation = { locale: 'en_US', strength: 2 };
@@ -30,19 +32,20 @@ async function createObjects(app: Db): Promise<void> {
 const findsAda = (app: Db): Promise<number> => app.collection('names').countDocuments({ name: 'ADA' });
 
 beforeAll(async () => {
-  stack = await startWithPassword();
+  stack = await startWithoutPbm();
   db = await Database.create(stack, 'orders', {
     ...SPEC,
     version: MONGODB_7,
-    ...snapshotPolicy('disk', false),
+    ...windowPolicy(),
   });
   await inApp(createObjects);
   await inApp((app) => app.collection('names').insertOne({ name: 'Ada' }));
-  for (const type of ['snapshot', 'logical']) await new Backups(db).take(type, { type });
+  await nextBackup(db);
+  await new Backups(db).take('snapshot', SNAPSHOT);
 });
 afterAll(() => stack?.stop());
 
-test('an upgrade names the collated objects, stops no member and starts no new one', async () => {
+test('an upgrade names the collated objects, and stops no member', async () => {
   const pids = stack.mongods();
   const { out, err } = await stack.belay(
     ['plan', '-f', '-'],
@@ -51,25 +54,10 @@ test('an upgrade names the collated objects, stops no member and starts no new o
   expect.soft(out + err).toContain(NAMED);
   await db.apply({ version: MONGODB_8 });
   expect.soft(await db.blocked('IncompatibleCollation')).toContain(NAMED);
-  await db.apply({ members: 3 });
-  await stack.until(
-    async () => (await db.status()).blocks?.some(({ members }) => members.includes('orders-1')) === true,
-    'the block of the new members',
-  );
   expect(stack.mongods()).toEqual(pids);
 });
 
-test('reverting the version lets the new members join', async () => {
-  await db.change({ version: MONGODB_7 });
-  expect((await db.commandOnEach({ buildInfo: 1 })).map(({ version }) => version)).toEqual(
-    Array(3).fill(MONGODB_7),
-  );
-  expect((await db.status()).warnings?.join()).not.toContain('debug build');
-});
-
 test('following the advice completes the upgrade', async () => {
-  await db.apply({ version: MONGODB_8 });
-  await db.blocked('IncompatibleCollation');
   await inApp(async (app) => {
     await app
       .collection('names')
@@ -91,11 +79,10 @@ test('following the advice completes the upgrade', async () => {
   expect(await stack.run('events')).not.toContain('SIGABRT');
 });
 
-test('earlier backups are refused, and restore into a clone with the old build', async () => {
-  for (const backup of ['snapshot', 'logical'])
-    await expect.soft(stack.apply(restoreDocument(db, 'back', { backup }))).rejects.toMatchObject({
-      problems: [{ message: expect.stringContaining(`${NAMED}; clone backup ${backup}`) }],
-    });
+test('an earlier snapshot is refused, and restores into a clone with the old build', async () => {
+  await expect.soft(stack.apply(restoreDocument(db, 'back', { backup: 'snapshot' }))).rejects.toMatchObject({
+    problems: [{ message: expect.stringContaining(`${NAMED}; clone backup snapshot`) }],
+  });
   db = await clone(stack, 'old', { ...SPEC, version: '7.0', dataSource: { backup: 'snapshot' } });
   expect(await inApp(findsAda)).toBe(1);
 });

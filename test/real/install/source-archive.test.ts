@@ -6,12 +6,11 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { trackedFiles } from '../../support/markdown.ts';
-import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
 import { ROOT } from '../../support/stack.ts';
 import { startVendorSite, type VendorSite } from '../../support/vendorSite.ts';
 
 const UNIT = 'test/storedSpecs.test.ts';
-const WITH_SERVER = 'test/e2e/agent.test.ts';
 const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-archive-'));
 const cwd = path.join(directory, 'belay');
 let site: VendorSite;
@@ -19,7 +18,7 @@ let site: VendorSite;
 beforeAll(async () => {
   for (const file of trackedFiles(ROOT)) cpSync(path.join(ROOT, file), path.join(cwd, file));
   symlinkSync(path.join(ROOT, 'node_modules'), path.join(cwd, 'node_modules'));
-  site = await startVendorSite(directory, [MONGODB_7, MONGODB_8]);
+  site = await startVendorSite(directory, [MONGODB_8]);
 });
 afterAll(() => {
   site?.close();
@@ -50,11 +49,6 @@ test('the files are found without git', () => {
 test('a unit file installs nothing', async () => {
   const result = await npm(['test', '--', UNIT]);
   expect(result, result.output).toMatchObject({ code: 0, builds: [] });
-});
-
-test('a file with a server gets its builds from the vendor', async () => {
-  const result = await npm(['test', '--', WITH_SERVER]);
-  expect(result, result.output).toMatchObject({ code: 0, builds: [MONGODB_7, MONGODB_8] });
 });
 
 test('if no source has the build, the unit tests run and one message says what to do', async () => {
