@@ -5,15 +5,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 import { MONGOSH } from './clients.ts';
-import {
-  commandsOf,
-  filesOf,
-  MOMENT,
-  missingLines,
-  realMoments,
-  type ShownCommand,
-  trackedFiles,
-} from './markdown.ts';
+import { filesOf, MOMENT, missingLines, realMoments, type ShownCommand, trackedFiles } from './markdown.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 import { resticEnvironment } from './restic.ts';
 import { LONG, ROOT, Stack } from './stack.ts';
@@ -107,16 +99,6 @@ export function prepareHome(home: string, page: string): string {
   for (const [name, text] of [...filesOf(read(page)), ...examples.map((name) => [name, read(name)] as const)])
     writeFileSync(path.join(home, name), withOwnPassword(text).replaceAll('/var/tmp', home));
   return home;
-}
-
-export async function expectPageToRun(page: string): Promise<void> {
-  const stack = await installation(read(page));
-  await expectCommandsToRun(
-    stack,
-    prepareHome(path.join(stack.dir, 'home'), page),
-    page,
-    commandsOf(read(page)).filter(({ text }) => isRun(text)),
-  );
 }
 
 /**

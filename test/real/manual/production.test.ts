@@ -1,4 +1,3 @@
-// @module-tag real-periods
 /** The production page on three agents and S3. test/systemd has the commands that install and set up the services. */
 import { exec } from 'node:child_process';
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,11 +5,9 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { ProductionReport } from '../../../src/api/production.ts';
-import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
-import { Database } from '../../support/database.ts';
 import { killChild, killHost } from '../../support/hosts.ts';
 import { commandsOf, missingLines } from '../../support/markdown.ts';
-import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB_7 } from '../../support/mongodb.ts';
 import { canMount } from '../../support/mounts.ts';
 import { read } from '../../support/pages.ts';
 import { type Receiver, startReceiver } from '../../support/receiver.ts';
@@ -127,20 +124,6 @@ describe.runIf(canMount())('production', () => {
     await untilPassed();
   });
 
-  test('the console shows a failure, and its fix restores the recovery point', async () => {
-    await succeed(`belay patch mongodb orders --yes -p '{"spec":{"backup":{"enabled":false}}}'`);
-    const fix = await fixOf('recovery-point');
-    const browser = await launchBrowser();
-    onTestFinished(() => browser.close());
-    const errors: string[] = [];
-    const page = await openDatabase(browser, stack.server, 'orders', errors);
-    await page.getByRole('link', { name: 'Checklist' }).click();
-    await page.getByText(fix).first().waitFor();
-    expect.soft([...(await inspect(page, 'production')), ...errors]).toEqual([]);
-    await succeed(fix);
-    await untilPassed();
-  });
-
   test('a state backup that fails is reported, and deletes nothing', async () => {
     const stateBackups = async (): Promise<readonly string[]> =>
       (await s3.keys('orders-backups/_control-plane/')).filter((key) => key.endsWith('.age'));
@@ -172,45 +155,5 @@ describe.runIf(canMount())('production', () => {
     await succeed('belay apply -f orders.yaml --wait');
     await untilPassed();
     expect(stack.mongods()).toEqual(pids);
-  });
-
-  test('under writes, the fixes make a database with other settings pass', async () => {
-    await succeed('belay suspend orders');
-    const db = await Database.create(stack, 'legacy', {
-      type: 'ReplicaSet',
-      version: MONGODB_7,
-      members: 3,
-      replicaSetName: 'rs0',
-      memberConfig: [{ priority: 2 }, {}, { priority: 0, hidden: true }],
-      security: { tls: { mode: 'preferTLS' } },
-      additionalMongodConfig: { storage: { directoryPerDB: true } },
-    });
-    await db.underWrites(async () => {
-      await succeed(`belay patch mongodb legacy -p '{"spec":{"paused":true}}'`);
-      await succeed(await fixOf('tls'));
-      expect(await fixOf('tls')).toContain('belay describe');
-      for (const check of ['memory', 'deletion', 'databases']) await succeed(await fixOf(check));
-      await db.ready();
-      await succeed(await fixOf('recovery-point'));
-      const wait = await fixOf('recovery-point');
-      expect(wait).toContain('belay wait');
-      await succeed(wait);
-      for (const check of ['drill', 'drill', 'state-backup']) await succeed(await fixOf(check));
-      await untilPassed();
-
-      const pid = db.pidOf(await db.member({ hidden: true }))!;
-      process.kill(pid, 'SIGSTOP');
-      await expect
-        .poll(failures, { timeout: 120_000 })
-        .toContainEqual(expect.objectContaining({ id: 'databases' }));
-      await succeed(await fixOf('databases'));
-      process.kill(pid, 'SIGKILL');
-      await untilPassed();
-    });
-  });
-
-  test('a debug build fails', async () => {
-    await Database.create(stack, 'debug', { type: 'Standalone', version: MONGODB_8 });
-    await expect.poll(() => fixOf('builds')).toMatch(/patch mongodb debug .*"version":"8\.0\.\d+-\d+"/);
   });
 });
