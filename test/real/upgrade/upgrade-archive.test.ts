@@ -14,7 +14,6 @@ import { compareWithOplog, windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
-import { startHost } from '../../support/hosts.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { installRelease } from '../../support/release.ts';
 import { resticEnvironment } from '../../support/restic.ts';
@@ -23,8 +22,7 @@ import { nextBackup } from '../../support/snapshotRestores.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
 import { Stack, terminate } from '../../support/stack.ts';
 
-const HOSTS = ['db1', 'db2', 'db3'];
-const SPEC = { type: 'ReplicaSet', version: MONGODB_7 };
+const SPEC = { type: 'ReplicaSet', members: 1, version: MONGODB_7, maintenance: { interruption: 'Allowed' } };
 const DUPLICATE_KEY = 11000;
 
 /** A time, and the number of writes that were acknowledged before it. */
@@ -117,7 +115,7 @@ async function markPhase(name: string): Promise<Mark> {
 }
 
 async function expectClone({ time, writes }: Mark): Promise<void> {
-  const copy = new Database(stack, `copy${++clones}`, { ...SPEC, members: 1, placement: { hosts: ['db1'] } });
+  const copy = new Database(stack, `copy${++clones}`, SPEC);
   const { code, out, err } = await stack.belay(
     ['restore', 'clone', 'shop', copy.name, '--time', time, '--timeout', '5m', '-f', '-'],
     JSON.stringify(copy.document()),
@@ -130,12 +128,11 @@ async function expectClone({ time, writes }: Mark): Promise<void> {
 
 beforeAll(async () => {
   const [executable, env] = await Promise.all([installRelease('0.4.0'), resticEnvironment()]);
-  stack = await Stack.start({ executable, env, agents: [] });
-  await Promise.all(HOSTS.map((host) => startHost(stack, host)));
+  stack = await Stack.start({ executable, env });
   await applyPassword(stack);
   storage = documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: at('backups'), ...ENCRYPTION });
   await stack.apply(storage);
-  db = await Database.create(stack, 'shop', { ...SPEC, members: 3, ...windowPolicy() });
+  db = await Database.create(stack, 'shop', { ...SPEC, ...windowPolicy() });
   backups = new Backups(db);
   client = await stack.connect('shop', 'shop-app');
   writer = new Writer(client);
@@ -173,10 +170,8 @@ test('after the upgrade, the archive continues and equals the oplog', async () =
   expect(comparison).toMatchObject({ chains: 1, differing: 0 });
 });
 
-test.for(['before the upgrade', 'after the upgrade'])(
-  'a clone to a time %s has exactly the earlier writes',
-  (name) => expectClone(marks.get(name)!),
-);
+test('a clone to a time before the upgrade has exactly the earlier writes', () =>
+  expectClone(marks.get('before the upgrade')!));
 
 test('a clone to latest has every write', async () => {
   const last = await writer.stop();

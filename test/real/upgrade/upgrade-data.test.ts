@@ -1,5 +1,8 @@
 // @module-tag restore
-/** Opens everything that Belay 0.2.0 stores: the store, an agent's directory, backups and a state backup. The tests run in order. */
+/**
+ * Opens what Belay 0.2.0 stores: the store, an agent's directory, a storage and a state backup. The tests run in order.
+ * restore-ranges.test.ts restores its backups.
+ */
 import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -11,7 +14,7 @@ import { MONGODB_8 } from '../../support/mongodb.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installRelease } from '../../support/release.ts';
-import { backUp, contents, insert, ONE_MEMBER, restore, timeBetweenMarks } from '../../support/restores.ts';
+import { backUp, insert, ONE_MEMBER } from '../../support/restores.ts';
 import { Stack, terminate } from '../../support/stack.ts';
 
 /** Nothing but an unchanged configuration keeps these members from restarting. */
@@ -22,7 +25,6 @@ const OBSERVE_MILLIS = 3_000;
 let stack: Stack;
 let orders: Database;
 let sharded: Database;
-let pointInTime: string;
 let pids: readonly number[];
 
 const at = (name: string): string => path.join(stack.dir, name);
@@ -72,7 +74,6 @@ beforeAll(async () => {
   ]);
   await insert(orders, 'shop.items', [1]);
   await backUp(orders, 'old');
-  pointInTime = await timeBetweenMarks(orders, 'old');
   await stack.run('state', 'backup', at('state.db'), '--data', at('server'));
   pids = stack.mongods();
   expect(pids).toHaveLength(4);
@@ -123,9 +124,4 @@ test('its state backup is restored under the running members', async () => {
   await stack.run('state', 'restore', at('state.db'), '--data', at('server'), ...key);
   stack.server = await stack.startServer('server', { args: key });
   await expectUnchanged();
-});
-
-test('its backup and oplog are restored to a point in time', async () => {
-  await restore(orders, 'back', { backup: 'old', pointInTime });
-  expect(await contents(orders)).toEqual({ 'shop.items': [1], 'shop.marks': [1] });
 });

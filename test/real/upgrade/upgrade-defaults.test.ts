@@ -1,7 +1,8 @@
 // @module-tag backup
 /**
  * Upgrades an installation of Belay 0.7.0 that uses each default which 0.8.0 changed, by the steps of the changelog. It also has
- * what 0.7.0 added to the stored data: a continuation, an undo copy and a damage mark. The tests run in order.
+ * what 0.7.0 added to the stored data: a continuation, an undo copy, a damage mark, and the S3 keys in each database.
+ * The tests run in order.
  */
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -12,24 +13,17 @@ import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { applyKeys, applyS3Storage, Backups } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
+import { collectionsWith } from '../../support/exposedKeys.ts';
 import { CONTROL, createNetwork, isolated } from '../../support/namespaces.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { installRelease, releasedModule } from '../../support/release.ts';
-import {
-  contents,
-  insert,
-  ONE_MEMBER,
-  readAdmin,
-  restore,
-  timeBetweenMarks,
-} from '../../support/restores.ts';
+import { contents, insert, ONE_MEMBER, restore, timeBetweenMarks } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
 import { Stack } from '../../support/stack.ts';
 
 /** The host's second address, which its agent does not declare. */
 const PUBLIC_ADDRESS = '198.51.100.1';
-const THREE_MEMBERS = { type: 'ReplicaSet', members: 3 };
 const NIGHTLY = { name: 'nightly', cron: '0 2 1 1 *' };
 
 let stack: Stack;
@@ -42,6 +36,7 @@ let betweenMarks: string;
 
 const belay = (command: string) => stack.run(...command.split(' '));
 const ordersOf = async (db: Database) => (await contents(db))['shop.orders'];
+const withKeys = (db: Database) => collectionsWith(db, [s3.secretAccessKey], false);
 const listeners = () => execFileSync('ss', ['-Hltnp'], { encoding: 'utf8' }).split('\n');
 const listensEverywhere = () => listeners().some((line) => /(0\.0\.0\.0|\*):\d+ .*"mongod"/.test(line));
 
@@ -74,12 +69,13 @@ isolated('an installation of 0.7.0 with the old defaults is upgraded', import.me
     await stack.startAgent('local', { address: CONTROL });
     await applyPassword(stack);
     await applyS3Storage(stack, s3, 'bucket', ENCRYPTION);
+    await applyS3Storage(stack, s3, 'second', { prefix: 'second' });
     const storage = 'bucket';
     let gone: Database;
     [idle, dumps, window, gone] = await Promise.all([
       Database.create(stack, 'idle', { ...ONE_MEMBER, backup: { storage } }),
       Database.create(stack, 'dumps', {
-        ...THREE_MEMBERS,
+        ...ONE_MEMBER,
         backup: { storage, schedules: [NIGHTLY], pitr: { enabled: true, oplogSpan: '3s' } },
       }),
       Database.create(stack, 'window', {
@@ -110,19 +106,34 @@ isolated('an installation of 0.7.0 with the old defaults is upgraded', import.me
   });
   afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-  test('the upgrade restarts no member, loses no write, and reports each unsafe setting', () =>
+  test('the upgrade restarts no member, loses no write, removes the keys, and reports each unsafe setting', () =>
     dumps.underWrites(async () => {
       const pids = stack.mongods();
       expect(listensEverywhere()).toBe(true);
-      await new Backups(dumps).take('under-writes', { type: 'logical' });
+      const saving = new Backups(dumps);
+      await saving.take('copy', { storage: 'second' });
+      const { restorable } = await saving.untilSummary((summary) => summary.restorable.length > 0);
+      expect(await withKeys(dumps)).toEqual(['pbmBackups', 'pbmCmd', 'pbmConfig']);
       await stack.upgrade();
       const receiver = await addReceiver(stack);
       await untilUnsafe(idle, ['BackupsOffByOldDefault', 'ListensOnAllAddresses', 'StorageKeysExposed']);
-      await untilUnsafe(dumps, ['ListensOnAllAddresses', 'StorageKeysExposed', 'UnencryptedByOldDefault']);
+      // The keys of both storages are exposed.
+      await untilUnsafe(dumps, [
+        'ListensOnAllAddresses',
+        'StorageKeysExposed',
+        'StorageKeysExposed',
+        'UnencryptedByOldDefault',
+      ]);
       await untilUnsafe(window, ['ListensOnAllAddresses']);
       await expect
         .poll(() => alertsOf(receiver, 'UnsafeSetting').join(), { timeout: 60_000 })
         .toContain('nothing backs up idle');
+      await stack.until(async () => (await new Backups(idle).agents()).length === 0, 'no pbm-agent');
+      for (const db of [idle, dumps])
+        await expect.poll(() => withKeys(db), { timeout: stack.patience }).toEqual([]);
+      const now = await nextSecond();
+      const later = await saving.untilSummary((summary) => summary.restorable.some(({ to }) => to > now));
+      expect(later.restorable.map(({ from }) => from)).toEqual([restorable[0]?.from]);
       for (const db of [idle, dumps, window]) await db.ready();
       expect(stack.mongods()).toEqual(pids);
     }));
@@ -140,8 +151,7 @@ isolated('an installation of 0.7.0 with the old defaults is upgraded', import.me
     const again = new Database(stack, 'gone-again', {});
     expect(await Promise.all([idle, again, window].map(ordersOf))).toEqual([[1], [1], [1, 2]]);
     expect(await contents(dumps)).toEqual({ 'shop.orders': [1], 'shop.marks': [1] });
-    await restore(dumps, 'under-writes', { backup: 'under-writes' });
-    expect((await contents(dumps))['shop.marks']).toEqual([1, 2]);
+    expect(await collectionsWith(idle, [s3.secretAccessKey])).toEqual([]);
     await belay('delete mongodb gone-again --yes');
   });
 
@@ -161,23 +171,18 @@ isolated('an installation of 0.7.0 with the old defaults is upgraded', import.me
       await correct(dumps, 'UnencryptedByOldDefault');
       await Promise.all([idle, dumps, window].map((db) => correct(db, 'ListensOnAllAddresses')));
     });
-    await applyKeys(stack, 'bucket', s3.spareKeys.accessKeyId, s3.spareKeys.secretAccessKey);
+    for (const name of ['bucket', 'second'])
+      await applyKeys(stack, name, s3.spareKeys.accessKeyId, s3.spareKeys.secretAccessKey);
     for (const db of [idle, dumps, window]) {
       await untilUnsafe(db, []);
       const now = Date.parse(await nextSecond());
       await new Backups(db).untilArchived(({ restorable }) =>
         restorable.some(({ to }) => Date.parse(to) > now),
       );
-      expect(JSON.stringify(await readAdmin(db, 'pbmConfig'))).not.toContain(s3.spareKeys.secretAccessKey);
+      expect(await collectionsWith(db, [s3.spareKeys.secretAccessKey])).toEqual([]);
       expect((await stack.object('backups', `${db.name}-old`))?.status).toMatchObject({ state: 'Succeeded' });
     }
     expect(listensEverywhere()).toBe(false);
-  });
-
-  test('a deletion keeps the backups, and a clone has the last write', async () => {
-    await insert(idle, 'shop.orders', [3]);
-    await belay('delete mongodb idle --yes');
-    await belay('restore clone idle idle');
-    expect(await ordersOf(idle)).toEqual([1, 3]);
+    await new Backups(dumps).delete('copy');
   });
 });

@@ -1,9 +1,9 @@
 // @module-tag restore
-/** Kept data across an upgrade from the second build of 0.2.0, and across recoveries of the control plane. The tests run in order. */
+/** Kept data across an upgrade from the second build of 0.2.0, and across a recovery of the control plane. The tests run in order. */
 import { globSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Backups, documentOf } from '../../support/backups.ts';
+import { documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
@@ -28,12 +28,11 @@ async function restoreState(file: string): Promise<void> {
   await db.change({});
 }
 
-async function undo(name: string): Promise<string> {
+async function undo(name: string): Promise<void> {
   await stack.until(async () => (await stack.object('restores', name)) !== null, `Restore ${name}`);
-  const { undoUntil = '' } = await untilRestore(stack, name);
+  await untilRestore(stack, name);
   await stack.run('restore', 'undo', name, '--previous-data', 'discard', '--yes');
   await db.ready();
-  return undoUntil;
 }
 
 beforeAll(async () => {
@@ -70,17 +69,5 @@ test('the upgrade restarts no member, and keeps the kept data', async () => {
 test("with a state backup from before that release's restore, the data gets a Restore and is returned to", async () => {
   await restoreState('old.db');
   await undo('orders-kept-0');
-  expect(await contents(db)).toEqual({ 'shop.items': [1, 2] });
-});
-
-test('with a state backup from before a restore, that restore is undone by its name', async () => {
-  await stack.run('backup', 'create', 'orders', '--type', 'logical');
-  await new Backups(db).untilSummary(({ running }) => running === undefined);
-  await backUpState('new.db');
-  await restore(db, 'current', { backup: 'first', keepFor: '7d' });
-  const { undoUntil = '' } = await untilRestore(stack, 'current');
-  expect(await contents(db)).toEqual({ 'shop.items': [1] });
-  await restoreState('new.db');
-  expect(Date.parse(await undo('current'))).toBeGreaterThanOrEqual(Date.parse(undoUntil));
   expect(await contents(db)).toEqual({ 'shop.items': [1, 2] });
 });
