@@ -1,4 +1,3 @@
-// @builds 7.0 8.0 8.3
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';

@@ -239,3 +239,13 @@ test('the removal waits for the archive, and the members stay until their oplog 
   const { steps, converges } = detailedPreview(current.observed, current.desired, current.state, HOUR);
   expect([steps.at(-1)?.verb, converges]).toEqual(['deleteVolume', true]);
 });
+
+test('the removal waits while a restore can be undone', () => {
+  const cluster = clusterOf();
+  const withKept = (expired: boolean): Cluster => {
+    const kept = [{ uid: 'r', name: 'back', until: 1000 * HOUR, expired }];
+    return { ...cluster, state: { ...cluster.state, restore: { kept } as never } };
+  };
+  expect(planOf(withKept(false))).toMatchObject({ act: null, waits: [{ on: 'UndoAvailable' }] });
+  expect(planOf(withKept(true)).waits).not.toContainEqual(expect.objectContaining({ on: 'UndoAvailable' }));
+});
