@@ -1,4 +1,3 @@
-// @builds 7.0 8.0
 // @module-tag real-periods
 // @module-tag core
 /** Backups of a one-member replica set with real PBM, S3 over TLS and a filesystem. The tests build on each other. */

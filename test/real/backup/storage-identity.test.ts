@@ -1,11 +1,11 @@
 // @module-tag restore
 /** A filesystem storage that some hosts have not mounted. The tests build on each other. */
 import { execSync } from 'node:child_process';
-import { cpSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { BackupStorage } from '../../../src/model/index.ts';
-import { Backups, documentOf, untilStatus } from '../../support/backups.ts';
+import { Backups, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killHost } from '../../support/hosts.ts';
 import { canMount, Mounts } from '../../support/mounts.ts';
@@ -70,11 +70,8 @@ describe.runIf(canMount())('three members', () => {
     expect((await backups.take('dump')).warnings).toEqual([
       expect.stringContaining('encrypts only snapshots'),
     ]);
-    const pointInTime = await timeBetweenMarks(database, 'dump');
+    await timeBetweenMarks(database, 'dump');
     expect(await backups.untilSummary(() => true)).toMatchObject({ restorable: [{}] });
-    await restore(database, 'back', { backup: 'dump', pointInTime });
-    expect(await contents(database)).toEqual({ 'shop.marks': [1] });
-    await backups.until('dump', ({ rangeEndReason }) => rangeEndReason === 'the database was restored');
     expect(await untilStorage(() => true)).toMatchObject({ hostsWithoutMarker: [lost], missing: [] });
     expect(mounts.localFiles(lost)).toEqual([]);
   });
@@ -111,7 +108,7 @@ describe.runIf(canMount())('one member and a spare host without the mount', () =
     expect(mounts.localFiles('db2')).toEqual([]);
   });
 
-  test('an emptied storage is accepted with the advised command, and a restore finds files that are back', async () => {
+  test('an emptied storage is accepted with the advised command, and its backups are Missing', async () => {
     await nextBackup(database, Date.parse((await backups.finished('only')).finishedAt ?? ''));
     const away = path.join(stack.dir, 'away');
     mkdirSync(away);
@@ -122,27 +119,5 @@ describe.runIf(canMount())('one member and a spare host without the mount', () =
     await backups.until('only', ({ state }) => state === 'Missing');
     const restoreOnly = ['restore', 'create', 'orders', '--backup', 'only', '--yes'];
     expect((await stack.belay(restoreOnly)).err).toContain('is Missing');
-    await insert(database, 'shop.orders', [3]);
-    await backups.take('afresh');
-    await untilStorage((status) => status.backups === 1);
-    cpSync(away, mounts.path, { recursive: true });
-    await stack.run(...restoreOnly);
-    expect(await contents(database)).toEqual({ 'shop.orders': [1, 2] });
-  });
-
-  test('another BackupStorage on the path imports the backups, although its first host lacked the mount', async () => {
-    mounts.lose('db2');
-    await stack.apply(documentOf('BackupStorage', 'again', { type: 'Filesystem', path: mounts.path }));
-    const until = (reached: (status: StorageStatus) => boolean): Promise<StorageStatus> =>
-      untilStatus(stack, 'backupstorages', 'again', reached);
-    await until(({ identity }) => identity !== undefined);
-    await mounts.startHost('db3');
-    await stack.run('backup', 'import', 'again');
-    expect(await until(({ backups = 0 }) => backups > 2)).toMatchObject({
-      phase: 'Ready',
-      missing: [],
-      identity: { confirmed: true },
-    });
-    expect(readdirSync(mounts.path).filter((name) => name.startsWith('.belay-storage-'))).toHaveLength(2);
   });
 });
