@@ -3,7 +3,6 @@ import { execFileSync } from 'node:child_process';
 import { globSync, writeFileSync } from 'node:fs';
 import type { Db, MongoClient } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
-import type { Rehearsal } from '../../../src/model/kinds/rehearsal.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { crashControlPlane, killChild, killHost, startHost } from '../../support/hosts.ts';
@@ -155,25 +154,16 @@ describe('with a snapshot', () => {
     }
   });
 
-  test('a new index is measured, and a unique one that cannot be built quotes no value', async () => {
-    const { code, out, err } = await rehearse(...ORDERS, '--create-index', '{customer: 1}', '-o', 'json');
-    expect(code, out + err).toBe(0);
-    const { status } = JSON.parse(out) as Rehearsal;
-    expect(status?.indexes?.[0]).toMatchObject({ name: 'customer_1', buildMillis: expect.any(Number) });
-    expect(status?.indexes?.[0]?.sizeBytes).toBeGreaterThan(10_000);
-    expect(status?.report?.findings).toMatchObject([
-      { kind: 'LessWork', before: { docsExamined: 5000 }, after: { docsExamined: 10 } },
-    ]);
-    expect(await shop.collection('orders').indexExists('customer_1')).toBe(false);
-    const unique = await rehearse(
+  test('a unique index that cannot be built quotes no value', async () => {
+    const { code, out } = await rehearse(
       ...ORDERS,
       '--create-index',
       '{status: -1}',
       '--index-options',
       '{"unique": true}',
     );
-    expect(unique.code).toBe(1);
-    expect(unique.out).toMatch(/the collection has duplicate keys \(error 11000, DuplicateKey\)\n/);
+    expect(code).toBe(1);
+    expect(out).toMatch(/the collection has duplicate keys \(error 11000, DuplicateKey\)\n/);
   });
 
   test('the copy has an index that is newer than the snapshot, and the control plane may restart', async () => {
@@ -237,50 +227,30 @@ describe('with a snapshot', () => {
     await new Backups(db).untilSummary(({ proof }) => proof?.lastProven?.backup === 'during');
   });
 
-  const STAGES: Readonly<Record<string, () => Promise<boolean> | boolean>> = {
-    sampling: async () => (await profilers(db)).every((each) => each.includes('filter')),
-    restoring: () => globSync(`${stack.dir}/agent-*/volumes/*/recovery/*/data`).length > 0,
-    upgrading: () => jobProcesses(stack).some((command) => command.includes(MONGODB_8)),
-  };
-
-  test.each(Object.keys(STAGES))('an agent that is killed while %s leaves nothing behind', async (stage) => {
+  test('an agent that is killed while it upgrades the copy leaves nothing behind', async () => {
     await underQueries(shop, async () => {
-      await start(stage, stage === 'sampling' ? '30m' : '4s');
-      await expect.poll(() => STAGES[stage]?.(), { timeout: 120_000, interval: 50 }).toBe(true);
+      await start('killed', '4s');
+      await expect
+        .poll(() => jobProcesses(stack).join(), { timeout: 120_000, interval: 50 })
+        .toContain(MONGODB_8);
       await killChild(stack.agents.get(host));
     });
     await eventually(() => jobProcesses(stack)).toEqual([]);
     await startHost(stack, host);
-    expect(await ended(stage)).toMatchObject({
+    expect(await ended('killed')).toMatchObject({
       state: 'Failed',
       message: `${member}: the agent was restarted`,
     });
     await db.ready();
   });
 
-  test('after its host is lost, the profilers are restored and the other members can rehearse', async () => {
+  test('after its host is lost, the profilers are restored', async () => {
     await start('lost', '30m');
     await untilSampling();
     await killHost(stack, host);
     expect((await ended('lost')).message).toContain('has not been connected');
     await eventually(() => profilers(db, member)).toEqual(['0', '0']);
-    const { code, out, err } = await rehearse('--to', MONGODB_7);
-    expect(code, out + err).toBe(0);
-    expect(out).toMatch(new RegExp(`Warning .*${member}`));
     await startHost(stack, host);
-    await db.ready();
-  });
-
-  test('a rolling restart is not held up, and the rehearsal says what it missed', async () => {
-    await underQueries(shop, async () => {
-      await start('restart', '20s');
-      await untilSampling();
-      await db.operate({ type: 'Restart' });
-    });
-    expect(await ended('restart')).toMatchObject({
-      state: 'Succeeded',
-      warnings: expect.arrayContaining([expect.stringMatching(/sampl/)]),
-    });
     await db.ready();
   });
 

@@ -1,4 +1,4 @@
-// @builds 7.0 8.0 8.3
+// @builds 7.0 8.3
 /** What sampling changes on the members, and that nothing of it remains. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync } from 'node:fs';

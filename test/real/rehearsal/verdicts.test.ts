@@ -1,4 +1,3 @@
-// @module-tag real-periods
 /** What a verdict says about queues, inserts and constraints, on one member. The tests build on each other. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Db, MongoClient } from 'mongodb';

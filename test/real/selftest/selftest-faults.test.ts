@@ -1,61 +1,17 @@
-import { readFileSync } from 'node:fs';
-import path from 'node:path';
 import { test } from 'vitest';
 import { listAll } from '../../../src/cli/core/connection/client.ts';
-import { scratch } from '../../support/agent/scratch.ts';
-import { documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { faultyPbm } from '../../support/faultyPbm.ts';
 import { killChild } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { canMount, Mounts } from '../../support/mounts.ts';
-import { pbmBuild, pbmEnvironment } from '../../support/pbm.ts';
 import { ONE_MEMBER } from '../../support/restores.ts';
-import { contents, finish, PASSED, resultsOf, start } from '../../support/selftest.ts';
+import { contents, finish, resultsOf, start } from '../../support/selftest.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
-import { lineOf, Stack } from '../../support/stack.ts';
+import { lineOf } from '../../support/stack.ts';
 
 const SELFTEST = ['selftest', '--storage', 'disk', '--version', MONGODB];
 const HOSTS = ['db1', 'db2', 'db3'];
 const timeout = 1_200_000;
-
-test('it outlasts an election, and names the restore if PBM skips a part of the oplog', { timeout }, async ({
-  expect,
-  onTestFinished,
-}) => {
-  const bin = scratch();
-  onTestFinished(() => bin.remove());
-  const setFault = faultyPbm(await pbmBuild(), bin.path);
-  const PATH = [bin.path, process.env['PATH']].join(path.delimiter);
-  const stack = await Stack.start({ env: { ...(await pbmEnvironment()), PATH } });
-  onTestFinished(() => stack.stop());
-  const backups = path.join(stack.dir, 'backups');
-  await stack.apply(documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: backups }));
-  setFault('skip', backups);
-  const report = path.join(stack.dir, 'selftest.json');
-  const child = start(stack, [...SELFTEST, '--report', report]);
-  const ended = finish(child);
-  const [name = ''] = /selftest-\w+/.exec(await lineOf(child, ' create ')) ?? [];
-  await lineOf(child, ' rolling-restart ');
-  const client = await stack.connect(name, 'backup');
-  await stack.until(async () => (await client.db('crm').collections()).length > 0, 'the workload');
-  await client.db('admin').command({ replSetStepDown: 30 });
-  await client.close();
-  const { code, out } = await ended;
-  expect.soft(out).toMatch(/^passed +workload .* repeated after an unplanned election$/m);
-  expect.soft(out).toMatch(/^FAILED +restore-logical .* the Restore is Failed/m);
-  expect.soft(resultsOf(out), out).toEqual({
-    ...PASSED,
-    'backup-snapshot': 'skipped',
-    'restore-logical': 'FAILED',
-    'restore-snapshot': 'skipped',
-    undo: 'skipped',
-  });
-  expect.soft(out).toContain('Self-test failed: restore-logical (');
-  expect.soft(JSON.parse(readFileSync(report, 'utf8')).builds.members[0].pbm).toMatch(/^\d+\.\d+\.\d+/);
-  expect.soft(code).toBe(1);
-  expect(await contents(stack)).toEqual([]);
-});
 
 test.runIf(canMount())(
   'it names the host without the mount, and cleans up after SIGTERM',

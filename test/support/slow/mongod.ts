@@ -7,11 +7,8 @@ import type { Database } from '../database.ts';
 import { MONGODB_DIR } from '../mongodb.ts';
 import type { Stack } from '../stack.ts';
 
-/** `flush` is the command `fsync`, and `lock` is `fsyncLock`. A temporary mongod prepares a snapshot, and one of its runs is the `replay`. */
-type Phase =
-  | `member.${'start' | 'flush' | 'lock' | 'shutdown'}`
-  | `temporary.${'start' | 'shutdown'}`
-  | `replay.${'start' | 'index'}`;
+/** `lock` is the command `fsyncLock`. The `replay` is a run of the temporary mongod that prepares a snapshot. */
+type Phase = 'member.start' | 'member.lock' | 'replay.index';
 
 interface Hold {
   /** Resolves when mongod has been in the phase for this much longer. */

@@ -17,10 +17,9 @@ static const char *phase(void) {
   char thread[16] = "";
   prctl(PR_GET_NAME, thread);
   if (syscall(SYS_gettid) == getpid()) return "start";
-  if (strncmp(thread, "conn", 4) == 0) return "flush";
   if (strncmp(thread, "fsyncLo", 7) == 0) return "lock";
   if (strncmp(thread, "IndexBu", 7) == 0) return "index";
-  return strcmp(thread, "SignalHandler") == 0 ? "shutdown" : "other";
+  return "other";
 }
 
 static void hold(void) {
