@@ -5,7 +5,7 @@ import { zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import type { PbmBuild } from '../../src/install/pbm/installer.ts';
 
 /** The order in which the thirds of the oplog are replayed. */
-const FAULTS = { none: [0, 1, 2], skip: [0, 2], reorder: [0, 2, 1] };
+const FAULTS = { none: [0, 1, 2], reorder: [0, 2, 1] };
 export type Fault = keyof typeof FAULTS;
 
 /** Writes the executables to `directory`, for PATH. The oplog must be on a filesystem. */

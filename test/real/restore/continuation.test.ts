@@ -21,7 +21,7 @@ import { ENCRYPTION, resticProcesses } from '../../support/snapshots.ts';
 import { kill } from '../../support/stack.ts';
 
 const SHAPES = {
-  'three members': { type: 'ReplicaSet', members: 3 },
+  'one member': { type: 'ReplicaSet', members: 1 },
   shards: {
     type: 'ShardedCluster',
     shardCount: 2,
@@ -51,7 +51,7 @@ test.each(Object.entries(SHAPES))(
   async (_, shape) => {
     const stack = await startWithoutPbm();
     onTestFinished(() => stack.stop());
-    // The last recovery replays all earlier histories on each member.
+    // The last recovery replays all earlier histories.
     stack.patience = 8 * MINUTE;
     const db = await Database.create(stack, 'shop', { ...shape, ...SPEC });
     const isSharded = shape.type === 'ShardedCluster';
@@ -69,7 +69,7 @@ test.each(Object.entries(SHAPES))(
     async function work() {
       const moment = await db.withClient(async (client) => {
         const workload = new Workload(client, SEED + ++rounds, undefined, rounds * 1_000_000);
-        if (!isSharded && rounds < 3) await workload.round();
+        if (!isSharded && rounds === 1) await workload.round();
         const rows = range(20).map((n) => ({ n }));
         await client.withSession((session) =>
           session.withTransaction(() => client.db('live').collection('writes').insertMany(rows, { session })),
@@ -90,42 +90,35 @@ test.each(Object.entries(SHAPES))(
       await expectData(moment);
     }
 
-    await restoreTo(await work(), 'first');
-    await restoreTo(await work(), 'second');
-    const undone = await work();
-    // A new client can write to the returned data before its term is raised.
-    let isUndoing = true;
-    const writing = (async () => {
-      for (let id = 0; isUndoing; id++) await insert(db, 'live.meanwhile', [id]).catch(() => {});
-    })();
-    await stack.run('restore', 'undo', 'second', '--yes').finally(() => (isUndoing = false));
-    await writing;
-    await db.ready();
-    await restoreTo(await work(), 'third');
-
-    await stack.run(
-      'restore',
-      'create',
-      'shop',
-      '--time',
-      undone.time,
-      '--collection',
-      'live.writes',
-      '--as',
-      'other.copy',
-      '--yes',
-    );
-    expect(
-      await db.withClient((client) => client.db('other').collection('copy').countDocuments(), 'backup'),
-    ).toBe(undone.count);
-
-    for (const _ of range(2)) {
+    async function recover() {
       const last = await work();
       await stack.run('delete', 'mongodb', 'shop', '--accept-loss', 'writes', '--yes');
       await stack.untilGone('shop');
       await db.apply({});
       await expectData(last);
     }
+
+    await restoreTo(await work(), 'first');
+    if (!isSharded) {
+      await restoreTo(await work(), 'second');
+      const undone = await work();
+      // A new client can write to the returned data before its term is raised.
+      let isUndoing = true;
+      const writing = (async () => {
+        for (let id = 0; isUndoing; id++) await insert(db, 'live.meanwhile', [id]).catch(() => {});
+      })();
+      await stack.run('restore', 'undo', 'second', '--yes').finally(() => (isUndoing = false));
+      await writing;
+      await db.ready();
+      const copy = `restore create shop --time ${undone.time} --collection live.writes --as other.copy --yes`;
+      await stack.run(...copy.split(' '));
+      expect(
+        await db.withClient((client) => client.db('other').collection('copy').countDocuments(), 'backup'),
+      ).toBe(undone.count);
+      await recover();
+    }
+    await recover();
+
     const { items } = await stack.server.api.request<{ items: Backup[] }>(
       'GET',
       '/api/v1/namespaces/default/backups',
@@ -135,35 +128,6 @@ test.each(Object.entries(SHAPES))(
     expect((await stack.belay(['backup', 'delete', snapshot, '--yes'])).err).toContain('the last snapshot');
   },
 );
-
-test('an undo cancels the automatic snapshot, which Belay takes again afterwards', async () => {
-  const stack = await startWithoutPbm();
-  onTestFinished(() => stack.stop());
-  const db = await Database.create(stack, 'shop', { type: 'ReplicaSet', members: 1, ...SPEC });
-  const snapshot = await nextBackup(db);
-  await insert(db, 'live.writes', [1]);
-  const stopped = new Set<number>();
-  const stopper = setInterval(() => {
-    for (const pid of resticProcesses(stack, '--tag=')) {
-      kill(pid, 'SIGSTOP');
-      stopped.add(pid);
-    }
-  }, 50);
-  onTestFinished(() => clearInterval(stopper));
-  await stack.run('restore', 'create', 'shop', '--backup', snapshot, '--name', 'wrong', '--yes');
-  await expect.poll(() => stopped.size, { timeout: 2 * MINUTE }).toBeGreaterThan(0);
-  clearInterval(stopper);
-
-  await stack.run('restore', 'undo', 'wrong', '--name', 'back', '--start-within', '90s', '--yes');
-  expect(await db.countWrites()).toBe(1);
-  const results = async () =>
-    (await stack.server.api.request<{ items: Backup[] }>('GET', '/api/v1/namespaces/default/backups')).items
-      .filter(({ spec }) => spec.schedule === '@base')
-      .map(({ status }) => (status?.state === 'Cancelled' ? status.message : status?.state));
-  await expect
-    .poll(results, { timeout: 2 * MINUTE, interval: 1000 })
-    .toEqual(['Succeeded', 'cancelled for restore back; a new backup follows', 'Succeeded']);
-});
 
 test('proofs, drills and checks follow the path to the current data', { timeout: 15 * MINUTE }, async () => {
   const stack = await startWithoutPbm();

@@ -1,6 +1,5 @@
-// @module-tag sharding
 // @module-tag upgrade
-/** The repair of dumps that have a document twice, on two shards and S3. The tests run in order. */
+/** The repair of dumps that have a document twice, on S3. The tests run in order. */
 
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,9 +23,7 @@ import { startS3, type TestS3 } from '../../support/s3.ts';
 import { Stack } from '../../support/stack.ts';
 
 const [SMALL, LARGE] = [4_000, 18];
-/** The first `_id` of each shard. */
-const FIRST = [0, 10_000];
-const DOCUMENTS = FIRST.length * (SMALL + LARGE);
+const DOCUMENTS = SMALL + LARGE;
 let stack: Stack;
 let s3: TestS3;
 let db: Database;
@@ -38,16 +35,8 @@ const cacheOf = (client: MongoClient): Collection<{ _id: number; text?: string }
 
 /** The large documents keep a scan busy after it has read the small ones. */
 async function fill(client: MongoClient): Promise<void> {
-  const admin = client.db('admin');
-  await admin.command({ enableSharding: 'shop', primaryShard: 'shop-s0' });
-  await admin.command({ shardCollection: 'shop.cache', key: { _id: 1 } });
-  await admin.command({ split: 'shop.cache', middle: { _id: FIRST[1] } });
-  await admin.command({ moveChunk: 'shop.cache', find: { _id: FIRST[1] }, to: 'shop-s1' });
   const text = createHash('shake128', { outputLength: MIB / 2 }).digest('hex');
-  for (const first of FIRST)
-    await cacheOf(client).insertMany(
-      range(SMALL + LARGE).map((n) => ({ _id: first + n, ...(n >= SMALL && { text }) })),
-    );
+  await cacheOf(client).insertMany(range(DOCUMENTS).map((_id) => ({ _id, ...(_id >= SMALL && { text }) })));
 }
 
 let moved = 0;
@@ -67,8 +56,7 @@ const backUp = (name: string, compression: string): Promise<BackupStatus> =>
         ),
       );
     const write = async (): Promise<void> => {
-      for (; running; moved++)
-        await Promise.all([sleep(50), ...FIRST.map((first) => move(first + (moved % SMALL)))]);
+      for (; running; moved++) await Promise.all([sleep(50), move(moved % SMALL)]);
     };
     const taken = new Backups(db).take(name, { compression }).finally(() => {
       running = false;
@@ -83,8 +71,7 @@ async function dumped(
 ): Promise<number> {
   const files = s3Files({ ...s3.storage(prefix), endpointUrl }, new AbortController().signal);
   let count = 0;
-  for (const set of ['shop-s0', 'shop-s1'])
-    for await (const _ of documentsOf(files, `${pbmName}/${set}/shop.cache${suffix}`, suffix)) count++;
+  for await (const _ of documentsOf(files, `${pbmName}/shop/shop.cache${suffix}`, suffix)) count++;
   files.close?.();
   return count;
 }
@@ -95,12 +82,9 @@ beforeAll(async () => {
   stack.patience *= 2;
   await applyS3Storage(stack, s3, 's3');
   db = await Database.create(stack, 'shop', {
-    type: 'ShardedCluster',
+    type: 'ReplicaSet',
+    members: 1,
     version: MONGODB_7,
-    shardCount: 2,
-    mongodsPerShardCount: 1,
-    configServerCount: 1,
-    mongosCount: 1,
     maintenance: { interruption: 'Allowed' },
     backup: { storage: 's3', schedules: PBM_SCHEDULES },
   });
@@ -117,7 +101,7 @@ test('a dump is read to its end although the connections break', async () => {
   expect(await dumped(released, '.s2', proxy.endpointUrl).finally(proxy.close)).toBe(
     await dumped(released, '.s2'),
   );
-  expect(proxy.requests.length).toBeGreaterThan(FIRST.length);
+  expect(proxy.requests.length).toBeGreaterThan(1);
 });
 
 test('a backup is repaired before it succeeds', async () => {

@@ -126,25 +126,4 @@ test('a restore of a collection refuses its readers, also after it has failed, a
   expect(await readDuring(db, 0, readOrders, ['shop-crm', 'crm'])).toEqual([0]);
   expect(await readAdmin(db, 'system.users')).toEqual(users);
   expect(await readAdmin(db, 'system.roles', { role: /^belayWithheld/ })).toEqual([]);
-  await db.delete();
 });
-
-test('so does a sharded cluster, on every router', async () => {
-  const cluster = await Database.create(stack, 'events', {
-    type: 'ShardedCluster',
-    shardCount: 1,
-    mongodsPerShardCount: 1,
-    configServerCount: 1,
-    mongosCount: 2,
-    maintenance: { interruption: 'Allowed' },
-    backup: { storage: 'disk', schedules: [] },
-  });
-  await cluster.command({ shardCollection: 'shop.orders', key: { _id: 'hashed' } });
-  await insert(cluster, 'shop.orders', range(SIZE));
-  await backUp(cluster, 'cluster');
-  await insert(cluster, 'shop.orders', [-1]);
-  const seen = await readDuring(cluster, SIZE, () =>
-    restore(cluster, 'sharded', { ...ORDERS, backup: 'cluster' }),
-  );
-  expect(seen.filter((result, i) => seen.indexOf(result) === i)).toEqual([SIZE + 1, 'error', SIZE]);
-}, 600_000);

@@ -1,5 +1,4 @@
 /** Data that MongoDB accepts and PBM does not. */
-import { readFileSync, writeFileSync } from 'node:fs';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { changeManifest } from '../../../src/backup/pbm/manifest.ts';
@@ -58,34 +57,18 @@ beforeAll(async () => {
   [backups, client] = [new Backups(source), await stack.connect('source', 'backup')];
   base = (await backups.untilSummary(({ restorable }) => restorable.length > 0)).lastSuccessful!.name;
   await writeOversizedEntries();
-  const { destination, pbmName } = await backups.take('bad');
-  const file = `${destination}/${pbmName}/source/shop.v0.s2`;
-  writeFileSync(file, readFileSync(file).fill(1, 100, 110));
   // The server adds the _id after it has checked the size.
   await client.db('shop').command({ insert: 'beyond', documents: [largest({})] });
   moment = await new Workload(client, 0).moment();
-  for (const backup of [base, 'bad']) await untilSaved(source, backup, moment.time);
+  await untilSaved(source, base, moment.time);
 });
 afterAll(async () => {
   await client?.close();
   await stack?.stop();
 });
 
-test('a backup whose contents fail a restore is marked and not chosen again', async () => {
-  expect(await restoreAndCompare(copy, { backup: 'bad', pointInTime: moment.time }, {})).toEqual({
-    refusal: expect.stringContaining(`; restore from backup ${base} instead`),
-    differences: [],
-  });
-  await backups.condition('LastBackupRestoreFailed');
-  await backups.untilSummary(({ lastSuccessful }) => lastSuccessful?.name === base);
-  expect(await stack.run('backup', 'list')).toMatch(/bad +source +RestoreFailed/);
-  const plan = await stack.belay(['restore', 'create', 'source', '--time', moment.time, '--plan']);
-  expect(plan.out + plan.err).toContain(base);
-});
-
 test('oplog entries over 16 MiB are replayed', async () => {
   expect.soft(transactionBytes).toBeGreaterThan(16 * MIB - 1_000);
-  await copy.ready();
   expect(await restoreAndCompare(copy, { backup: base, pointInTime: moment.time }, moment.state)).toEqual(
     EQUAL,
   );

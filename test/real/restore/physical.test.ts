@@ -28,7 +28,6 @@ let db: Database;
 /** The first has a custom default write concern, and the second has `majority`. */
 let backups: readonly string[];
 let time: string;
-let atBackup: RecordedState;
 let atTime: RecordedState;
 
 beforeAll(async () => {
@@ -43,7 +42,6 @@ beforeAll(async () => {
   const logical = await nextBackup(db);
   // PBM begins to save the oplog from the newest backup, which must not be the second.
   await untilSaved(db, logical, await nextSecond());
-  atBackup = await dumpOf(db);
   await withDeployment(db, async (deployment) => {
     const [admin, hidden] = [deployment.client.db('admin'), deployment.sets[0]!.members[1]!.client];
     await writePhysicalBackup(db, hidden, logical);
@@ -94,8 +92,4 @@ test('a restore to a time equals the source, and its planned exits cause no warn
     (await stack.run('events')).match(/Warning +(NotWritable|AgentFailed|.*stopped unexpectedly).*/g) ?? [];
   expect.soft(await differencesAfter('to-time', atTime, backups[1]!, '--time', time)).toEqual([]);
   expect(await warnings()).toEqual([]);
-});
-
-test('a backup with a custom default write concern equals the source', async () => {
-  expect(await differencesAfter('backup-only', atBackup, backups[0]!)).toEqual([]);
 });

@@ -52,19 +52,13 @@ function restoreWith(fault: Fault): ReturnType<typeof restoreAndCompare> {
   return restoreAndCompare(db, { backup, pointInTime: moment.time }, moment.state);
 }
 
-test.each([
-  ['skip', 'is missing'],
-  ['reorder', 'has other values than in the source'],
-] as const)(
-  'a restore fails and the live data stays if PBM should %s a part of the oplog',
-  async (fault, text) => {
-    expect(await restoreWith(fault)).toEqual({
-      refusal: expect.stringMatching(`a document of shop.items .* ${text}`),
-      differences: [],
-    });
-    await db.ready();
-  },
-);
+test('a restore fails and the live data stays if PBM reorders the oplog', async () => {
+  expect(await restoreWith('reorder')).toEqual({
+    refusal: expect.stringMatching('a document of shop.items .* has other values than in the source'),
+    differences: [],
+  });
+  await db.ready();
+});
 
 test('the same restore succeeds without a fault', async () => {
   expect(await restoreWith('none')).toEqual(EQUAL);

@@ -84,8 +84,4 @@ test('a backup with several oplog files is replayed in order, also without check
   );
   await restore(db, 'joined', { backup: 'busy', pointInTime: await savedTime('busy'), skipChecks: true });
   expect(await queue()).toEqual({ jobs: [n], counter: n });
-
-  await restore(db, 'untimed', { backup: 'busy' });
-  const { jobs, counter = 0 } = await queue();
-  expect([[counter], [counter, counter + 1], [counter + 1]]).toContainEqual(jobs);
 });

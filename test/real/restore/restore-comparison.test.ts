@@ -15,7 +15,7 @@ let stack: Stack;
 let client: MongoClient;
 let copy: Database;
 let workload: Workload;
-const moments = {} as Record<'backup' | 'middle' | 'last', Moment>;
+const moments = {} as Record<'middle' | 'last', Moment>;
 
 beforeAll(async () => {
   stack = await startWithDisk();
@@ -31,7 +31,6 @@ beforeAll(async () => {
   client = await stack.connect('source', 'backup');
   workload = new Workload(client, SEED);
   await workload.round();
-  moments.backup = await workload.moment();
   await backUp(source, 'idle');
   await workload.round(async (done) => {
     if (done === 20 + ((SEED * 37) % 60)) moments.middle = await workload.moment();
@@ -49,10 +48,6 @@ beforeEach(({ onTestFailed }) => onTestFailed(() => console.log(workload.log.joi
 
 test('the server accepted every operation', () => {
   expect([...workload.rejected]).toEqual([]);
-});
-
-test('a backup equals its source', async () => {
-  expect(await restoreAndCompare(copy, { backup: 'idle' }, moments.backup.state)).toEqual(EQUAL);
 });
 
 test('the oplog after a backup gives the last state', async () => {

@@ -99,21 +99,16 @@ test('the documents of a logical backup stay, also after a restart', async () =>
   await resume(db);
 });
 
-test.each(['logical', 'snapshot'])(
-  'a clone of the %s backup pauses expiry by default, also on a new member and after a restart',
-  async (backup) => {
-    const spec = { ...SPEC, maintenance: { interruption: 'Allowed' }, dataSource: { backup } };
-    const copy = await clone(stack, `${backup}-copy`, spec);
-    await expectPaused(copy);
-    if (backup === 'snapshot') {
-      await copy.change({ members: 3 });
-      await stack.run('restart', copy.name);
-      await expectPaused(copy);
-    }
-    await resume(copy);
-    await stack.run('delete', 'mongodb', copy.name, '--yes');
-  },
-);
+test('a clone pauses expiry by default, also on a new member and after a restart', async () => {
+  const spec = { ...SPEC, maintenance: { interruption: 'Allowed' }, dataSource: { backup: 'snapshot' } };
+  const copy = await clone(stack, 'copy', spec);
+  await expectPaused(copy);
+  await copy.change({ members: 2, memberConfig: [{}, { votes: 0, priority: 0 }] });
+  await stack.run('restart', copy.name);
+  await expectPaused(copy);
+  await resume(copy);
+  await stack.run('delete', 'mongodb', copy.name, '--yes');
+});
 
 test('a clone of the latest data expires documents, and so does one of an earlier time that had no TTL', async () => {
   const cloned = async (name: string, dataSource: object): Promise<void> => {

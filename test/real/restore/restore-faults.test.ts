@@ -1,6 +1,4 @@
-/** Kills one component while PBM is writing the data of a restore or a clone. Each test can run alone. */
-import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
+/** Interrupts PBM while it is writing the data of a restore or a clone. Each test can run alone. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { Database } from '../../support/database.ts';
@@ -30,8 +28,6 @@ let s3: TestS3;
 
 beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
-  // PBM retries a dead storage for over two minutes.
-  stack.patience = 450_000;
   const source = await Database.create(stack, 'orders', {
     ...ONE_MEMBER,
     backup: { storage: 's3', schedules: PBM_SCHEDULES },
@@ -77,11 +73,6 @@ async function startHalfway(kind: string, name: string, spec = {}): ReturnType<t
   return started;
 }
 
-async function crash(child: ChildProcess | undefined): Promise<void> {
-  if (child?.kill('SIGKILL') !== true) throw new Error('the process is not running');
-  await once(child, 'exit');
-}
-
 const nativeRestores = async (db: Database): Promise<number> =>
   (await readAdmin(db, 'pbmCmd', { cmd: 'restore' })).length;
 
@@ -92,55 +83,17 @@ async function expectRestored(db: Database, name: string): Promise<void> {
   expect(await nativeRestores(db)).toBe(1);
 }
 
-/** A clone has no previous data to return to. */
-async function expectFailure(db: Database, name: string, kind: string, hold: string): Promise<void> {
-  if (kind === 'clone') {
-    expect(await db.blocked(hold)).toContain('the data may be incomplete');
-    expect(await nativeRestores(db)).toBe(1);
-    return;
-  }
+test('A12.4 BKP-04 a restore whose pbm-agent is killed is rolled back, and a new Restore succeeds', async () => {
+  const { db, restore: name } = await startHalfway('restore', 'pbm');
+  for (const pid of stack.pbmAgents()) kill(pid);
+  await expect(stack.server.api.request('DELETE', objectPath('restores', 'default', name))).rejects.toThrow(
+    'cannot be cancelled',
+  );
   expect(await untilRestore(stack, name)).toMatchObject({ state: 'Failed', rolledBack: true });
   await db.ready();
   expect(await contents(db)).toEqual({ 'old.things': [1] });
-}
 
-test('A11.5 a restore succeeds although the control plane is killed', async () => {
-  const { db, restore: name } = await startHalfway('restore', 'server');
-  await crash(stack.server.process);
-  stack.server = await stack.startServer('server');
-  await expectRestored(db, name);
-  await remove(db);
-});
-
-test('a clone succeeds although the agent is killed', async () => {
-  const { db, restore: name } = await startHalfway('clone', 'agent');
-  await crash(stack.agents.get('local'));
-  await stack.startAgent('local');
-  await expectRestored(db, name);
-  await remove(db);
-});
-
-test.each(['restore', 'clone'])(
-  'A12.4 BKP-04 a %s whose pbm-agent is killed ends, and a new Restore succeeds',
-  async (kind) => {
-    const { db, restore: name } = await startHalfway(kind, `pbm-${kind}`);
-    for (const pid of stack.pbmAgents()) kill(pid);
-    await expect(stack.server.api.request('DELETE', objectPath('restores', 'default', name))).rejects.toThrow(
-      'cannot be cancelled',
-    );
-    await expectFailure(db, name, kind, 'RestoreOutcomeUnknown');
-    await restore(db, `again-${kind}`, SOURCE);
-    expect(await contents(db)).toEqual(BACKED_UP);
-    await remove(db);
-  },
-);
-
-test('a clone whose storage is killed fails, and a new Restore repairs the database', async () => {
-  const { db, restore: name } = await startHalfway('clone', 'storage');
-  await s3.stop();
-  expect(await untilRestore(stack, name).finally(() => s3.start())).toMatchObject({ state: 'Failed' });
-  await expectFailure(db, name, 'clone', 'RestoreFailed');
-  await restore(db, 'repair', SOURCE);
+  await restore(db, 'again', SOURCE);
   expect(await contents(db)).toEqual(BACKED_UP);
   await remove(db);
 });

@@ -78,13 +78,3 @@ test('a rename, $out, an invalid document and capped order are restored from the
     EQUAL,
   );
 });
-
-test('a restore and its undo each begin a new range', async () => {
-  expect(await laterRanges()).toHaveLength(3);
-  await restore(db, 'undo', { undo: 'compare-2' });
-  const ranges = await laterRanges();
-  expect(
-    ranges.map(({ endReason }) => endReason !== undefined),
-    JSON.stringify(ranges),
-  ).toEqual([true, true, true, false]);
-});

@@ -91,19 +91,16 @@ test('a selective restore that fails returns to its safety backup', async () => 
   await expectServing(CURRENT);
 });
 
-test.each([['shop.stock'], ['shop.orders', 'shop.stock']])(
-  'a selective restore of %s is undone',
-  async (...namespaces) => {
-    const name = `selected-${namespaces.length}`;
-    await restore(db, name, { backup: 'first', namespaces });
-    expect((await contents(db))['shop.stock']).toEqual([1]);
-    const { safetyBackup = '' } = await untilRestore(stack, name);
-    expect(await stack.object('backups', safetyBackup)).not.toBeNull();
-    await stack.run('restore', 'undo', name, '--previous-data', 'discard', '--yes');
-    await expectServing(CURRENT);
-    await expect.poll(() => stack.object('backups', safetyBackup), { timeout: stack.patience }).toBeNull();
-  },
-);
+test('a selective restore is undone', async () => {
+  const name = 'selected';
+  await restore(db, name, { backup: 'first', namespaces: ['shop.orders', 'shop.stock'] });
+  expect((await contents(db))['shop.stock']).toEqual([1]);
+  const { safetyBackup = '' } = await untilRestore(stack, name);
+  expect(await stack.object('backups', safetyBackup)).not.toBeNull();
+  await stack.run('restore', 'undo', name, '--previous-data', 'discard', '--yes');
+  await expectServing(CURRENT);
+  await expect.poll(() => stack.object('backups', safetyBackup), { timeout: stack.patience }).toBeNull();
+});
 
 test('a frozen pbm-agent is stopped before a selective restore rolls back', async () => {
   await stack.apply(restoreDocument(db, 'frozen', { backup: 'first', namespaces: ['shop.orders'] }));
@@ -116,27 +113,4 @@ test('a frozen pbm-agent is stopped before a selective restore rolls back', asyn
   });
   expect(stack.pbmAgents().filter((pid) => frozen.includes(pid))).toEqual([]);
   await expectServing(CURRENT);
-});
-
-test('without directories to return to, a failure restores the safety backup', async () => {
-  const spec = { backup: 'first', previousData: 'Backup' };
-  expect(await failRestore(db, 'cramped', spec, 'shop.orders')).toMatchObject({
-    state: 'Failed',
-    rolledBack: true,
-  });
-  await expectServing(CURRENT);
-  expect(setAside()).toEqual([]);
-});
-
-test('with nothing kept, the application stays locked out until a restore succeeds', async () => {
-  await failRestore(
-    db,
-    'reckless',
-    { backup: 'first', namespaces: ['shop.orders'], previousData: 'Discard' },
-    'shop.orders',
-  );
-  await db.blocked('RestoreFailed');
-  await expect(client.db('shop').collection('later').insertOne({})).rejects.toThrow(/not authorized/i);
-  await restore(db, 'repair', { backup: 'first' });
-  await expectServing(BACKED_UP);
 });

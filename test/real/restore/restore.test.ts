@@ -1,5 +1,3 @@
-// @builds 7.0 8.0
-// @module-tag real-periods
 /** Restores and clones of a replica set. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
@@ -18,6 +16,7 @@ import {
   readAdmin,
   restore,
   restoreDocument,
+  restoreUnderWriter,
   startWithStorage,
   timeBetweenMarks,
   untilRestore,
@@ -96,15 +95,23 @@ test('A11.3 BKP-15 a fresh base backup follows a restore', async () => {
   await db.change({ backup: { storage: 's3', schedules: PBM_SCHEDULES } });
 });
 
-test('a restore of one collection leaves the others alone', async () => {
+test('a restore of one collection blocks a writer and leaves the others alone, and a renamed one is refused', async () => {
   await insert(db, 'shop.orders', [100]);
   await insert(db, 'shop.stock', [2]);
   const before = await contents(db);
   await expect(restore(db, 'absent', { backup: 'first', namespaces: ['shop.marks'] })).rejects.toThrow(
     'does not contain shop.marks; no data was changed',
   );
-  await restore(db, 'selected', { backup: 'first', namespaces: ['shop.stock'] });
-  expect(await contents(db)).toEqual({ ...before, 'shop.stock': [1] });
+  expect(
+    await restoreUnderWriter(db, 'selected', { backup: 'first', namespaces: ['shop.stock'] }, 'stock'),
+  ).toMatch(/writes blocked/i);
+  // The writer has added one document after the restore.
+  expect(await contents(db)).toEqual({ ...before, 'shop.stock': [1, expect.anything()] });
+
+  await db.withClient((client) => client.db('shop').renameCollection('stock', 'archive'), 'databaseAdmin');
+  await expect(restore(db, 'renamed', { backup: 'first', namespaces: ['shop.stock'] })).rejects.toThrow(
+    /renamed to shop.archive.*no data was changed/,
+  );
 });
 
 test('A11.6 A12.1 a full restore waits for a maintenance task, and then leaves exactly the data of the backup', async () => {

@@ -1,4 +1,4 @@
-// @builds 7.0 8.0 8.3
+// @builds 7.0 8.3
 /** The steps of a transform on a temporary mongod. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

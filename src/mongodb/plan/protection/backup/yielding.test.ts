@@ -78,7 +78,7 @@ describe('a restore', () => {
   test.each([
     ['a person has started', undefined, 'Keep'],
     ['would be the only copy of the discarded data', 'nightly', 'Discard'],
-  ] as const)('waits for a backup that %s, and names the command', (_, schedule, previousData) => {
+  ] as const)('BKP-03 waits for a backup that %s, and names the command', (_, schedule, previousData) => {
     const f = start(scheduled(), schedule);
     f.observed = { restores: [{ ...RESTORE, ...(previousData === 'Discard' && { previousData }) }] };
     expect(kinds(f)).toEqual([]);

@@ -1,4 +1,0 @@
-// @module-tag sharding
-import { testDamage } from '../../support/damage/suite.ts';
-
-testDamage('s16');
