@@ -22,6 +22,9 @@ export const windowPolicy = (storage = 'disk', fields: Fields = {}): Fields => (
   backup: { storage, recoveryWindow: '14d', archiveInterval: '1s', ...fields },
 });
 
+/** Only the snapshots that a test requests, and no saved oplog. */
+export const ON_DEMAND = { backup: { storage: 'disk', schedules: [] } };
+
 /** The BackupStorage is a directory named `disk`. */
 export async function startWithoutPbm(agents: readonly string[] = ['local'], env = {}): Promise<Stack> {
   const stack = await Stack.start({ agents, env: { ...(await resticEnvironment()), ...env } });

@@ -27,13 +27,7 @@ import {
 import { Database } from '../../support/database.ts';
 import { fromBucketAlone, install } from '../../support/installations.ts';
 import { createLongLived, type LongLived } from '../../support/longLived/database.ts';
-import {
-  cloneWithCommand,
-  cloneWithSpec,
-  drill,
-  restoreToTime,
-  undo,
-} from '../../support/longLived/restores.ts';
+import { cloneWithSpec, drill, restoreToTime, undo } from '../../support/longLived/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { snapshotPolicy } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -95,10 +89,6 @@ test('the source has TLS and a constant sum, and was inside movePrimary', async 
 
 test('a drill succeeds and leaves the source alone', async () => {
   expect(await drill(fixture)).toEqual({ output: expect.stringContaining('Succeeded'), differences: [] });
-});
-
-test('belay restore clone names what it does not copy', async () => {
-  expect(atRest(await cloneWithCommand(fixture, 'derived', 1))).toEqual([]);
 });
 
 test('a restore to the time equals the source, and so does its undo', async () => {

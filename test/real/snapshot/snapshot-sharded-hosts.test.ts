@@ -3,6 +3,7 @@
 /** Two shards of one member, with each process on a host of its own, while agents and hosts fail. The tests build on each other. */
 import { globSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { ON_DEMAND, startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import {
   type Books,
@@ -16,7 +17,6 @@ import {
 import { Database } from '../../support/database.ts';
 import { killChild, killHost, startHost } from '../../support/hosts.ts';
 import { restoreDocument, untilRestore } from '../../support/restores.ts';
-import { snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import { resticProcesses, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
 import { commandOf, kill, type Stack } from '../../support/stack.ts';
 
@@ -27,10 +27,10 @@ let saved: Books;
 let host: string;
 
 beforeAll(async () => {
-  stack = await startWithPassword([]);
+  stack = await startWithoutPbm([]);
   stack.patience *= 2;
   await Promise.all(['db1', 'db2', 'db3', 'db4'].map((name) => startHost(stack, name)));
-  db = await Database.create(stack, 'bank', { ...bankSpec(1), ...snapshotPolicy('disk', false) });
+  db = await Database.create(stack, 'bank', { ...bankSpec(1), ...ON_DEMAND });
   await openBank(db);
   saved = await changeBooks();
   host = await hostOf('bank-s1-0');

@@ -5,12 +5,12 @@ import { globSync, readFileSync } from 'node:fs';
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
+import { ON_DEMAND, startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { bankSpec } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
 import { contents, insert, restoreDocument, untilRestore } from '../../support/restores.ts';
-import { snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import { lockedMembers, SNAPSHOT } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
@@ -20,7 +20,7 @@ let db: Database;
 let backups: Backups;
 
 beforeAll(async () => {
-  stack = await startWithPassword([]);
+  stack = await startWithoutPbm([]);
   stack.patience *= 2;
   await Promise.all(['db1', 'db2', 'db3', 'db4'].map((name) => startHost(stack, name)));
   db = await Database.create(stack, 'bank', {
@@ -28,7 +28,7 @@ beforeAll(async () => {
     shardCount: 1,
     mongodsPerShardCount: 4,
     memberConfig: [{}, {}, {}, { votes: 0, priority: 0 }],
-    ...snapshotPolicy('disk', false),
+    ...ON_DEMAND,
   });
   backups = new Backups(db);
   await insert(db, 'shop.orders', [1]);
