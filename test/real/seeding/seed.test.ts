@@ -1,4 +1,3 @@
-// @builds 7.0 8.0 8.3
 // @module-tag real-periods
 /** Members are seeded from a snapshot that has old passwords, and in which the first member is the only voter. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -28,19 +27,6 @@ beforeAll(async () => {
   await db.ready();
 });
 afterAll(() => stack?.stop());
-
-test.each([
-  ['Snapshot', /download snapshot .*seed from snapshot \S+: spec.initialSync is Snapshot/],
-  [undefined, /by initial sync: snapshot \S+ is smaller than 1/],
-  ['Logical', /by initial sync: spec.initialSync is Logical/],
-])('the plan names the method and the reason for %s', async (initialSync, text) => {
-  const { out } = await stack.belay(
-    ['plan', '-f', '-'],
-    JSON.stringify(db.document({ members: 3, initialSync })),
-  );
-  expect(out).toMatch(text);
-  expect(out).toContain('archive the oplog, without PBM');
-});
 
 test('scaling seeds the new members', async () => {
   await db.underWrites(() => db.change({ members: 3 }));

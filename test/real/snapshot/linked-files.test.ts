@@ -1,4 +1,3 @@
-// @builds 7.0 8.0 8.3
 /** The agent's snapshots of a data directory with links and mount points, and their comparison with the catalog. The tests build on each other. */
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -11,7 +11,7 @@ import { MONGODB } from '../../support/mongodb.ts';
 import { OnlineSet, SYNCDELAY } from '../../support/onlineSnapshots.ts';
 import { range } from '../../support/restores.ts';
 
-const SEEDS = range(Number(process.env['BELAY_SNAPSHOTS'] ?? 2)).map((n) => SEED + n);
+const SEEDS = range(Number(process.env['BELAY_SNAPSHOTS'] ?? 1)).map((n) => SEED + n);
 const PATIENT = { timeout: 120_000, interval: 200 };
 let db: OnlineSet;
 

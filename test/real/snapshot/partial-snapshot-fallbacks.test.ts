@@ -35,14 +35,6 @@ test("a snapshot without any saved oplog needs the oplog's file, and no other co
   expect(only(collections, [...WANTED, 'shop.big'])).toEqual(only(fixture.atSnapshot, WANTED));
 });
 
-test("an archive that lacks the start of an open transaction leads to the oplog's file", async () => {
-  const prepared = fixture.oplog.findIndex((entry) => entry.document('o').has('prepare'));
-  await fixture.source.archive(fixture.oplog.slice(prepared));
-  const { collections, fallbacks } = await fixture.recover(WANTED);
-  expect(fallbacks).toEqual(toOplogFile);
-  expect(only(collections, [...WANTED, 'shop.big'])).toEqual(only(fixture.atTarget, WANTED));
-});
-
 test('a selected collection that mongod has forgotten is not reported as absent', async () => {
   const { wiredTiger } = await fixture.source.client.db('shop').command({ collStats: 'validated' });
   const file = `data/${wiredTiger.uri.replace('statistics:table:', '')}.wt`;

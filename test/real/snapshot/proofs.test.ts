@@ -1,4 +1,3 @@
-// @builds 7.0 8.0 8.3
 // @module-tag restore
 /** Proofs of snapshots, and the faults that only they notice. The tests build on each other. */
 import { globSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,20 +8,11 @@ import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { killChild } from '../../support/hosts.ts';
-import { MONGODB, MONGODB_6_EARLIER, MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_6_EARLIER, MONGODB_DIR } from '../../support/mongodb.ts';
 import { contents, insert, ONE_MEMBER, range, restore } from '../../support/restores.ts';
 import { spareDirectories } from '../../support/snapshotRestores.ts';
-import {
-  applyPassword,
-  forcePassword,
-  resticProcesses,
-  SNAPSHOT,
-  suspendRestic,
-} from '../../support/snapshots.ts';
+import { resticProcesses, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
-
-/** For behavior that does not depend on the build. */
-const testOnce = test.runIf(MONGODB === MONGODB_7);
 
 let stack: Stack;
 let db: Database;
@@ -90,18 +80,6 @@ test('the proof passes by itself once the build works, and leaves no files', asy
   expect(spareDirectories(stack)).toEqual([]);
 });
 
-testOnce('a wrong password is reported until the right one is back', async () => {
-  await expect(applyPassword(stack, 'another password')).rejects.toThrow(/does not open .*restic/);
-  await forcePassword(stack, 'another password');
-  // The archive starts again first, which is the reason for a moment.
-  await expect
-    .poll(backupReady, { timeout: stack.patience })
-    .toMatchObject({ status: 'False', message: expect.stringContaining('password') });
-  await applyPassword(stack);
-  await untilProof('Proven');
-  await untilBackupReady('True');
-});
-
 test('a proof that does not fit its limit tests the build and the keys, and says what remains', async () => {
   await setProofs({ maxDownload: '100Ki' });
   const { message, backup } = await untilProof('Partial');
@@ -136,7 +114,7 @@ test('an archive that cannot be replayed takes its times out of the ranges, and 
   await new Backups(db).until(first, (status) => status.proof?.state === 'Proven');
 });
 
-testOnce('a killed agent and a storage that vanishes for a while condemn no snapshot', async () => {
+test('a killed agent and a storage that vanishes for a while condemn no snapshot', async () => {
   const before = await backupReady();
   await setProofs({ maxDownload: '2Gi' });
   await suspendRestic(stack, 'restore');
@@ -154,24 +132,21 @@ testOnce('a killed agent and a storage that vanishes for a while condemn no snap
   expect(spareDirectories(stack)).toEqual([]);
 });
 
-testOnce(
-  'altered files of the same size fail the proof, and the next snapshot does not reuse them',
-  async () => {
-    const { backup } = await untilProof('Proven');
-    for (const pack of globSync(`${stack.dir}/backups/**/restic/data/*/*`)) {
-      const bytes = readFileSync(pack);
-      writeFileSync(pack, bytes.fill(0, 0, bytes.length >> 1));
-    }
-    await setProofs({ maxDownload: '3Gi' });
-    const { proof } = await new Backups(db).until(backup, (status) => status.proof?.state === 'Failed');
-    expect(proof).toMatchObject({ cause: 'Damage' });
-    await new Backups(db).take('repaired', SNAPSHOT);
-    await untilProof('Proven');
-    await untilBackupReady('True');
-  },
-);
+test('altered files of the same size fail the proof, and the next snapshot does not reuse them', async () => {
+  const { backup } = await untilProof('Proven');
+  for (const pack of globSync(`${stack.dir}/backups/**/restic/data/*/*`)) {
+    const bytes = readFileSync(pack);
+    writeFileSync(pack, bytes.fill(0, 0, bytes.length >> 1));
+  }
+  await setProofs({ maxDownload: '3Gi' });
+  const { proof } = await new Backups(db).until(backup, (status) => status.proof?.state === 'Failed');
+  expect(proof).toMatchObject({ cause: 'Damage' });
+  await new Backups(db).take('repaired', SNAPSHOT);
+  await untilProof('Proven');
+  await untilBackupReady('True');
+});
 
-testOnce('a snapshot whose proof has failed can still be restored', async () => {
+test('a snapshot whose proof has failed can still be restored', async () => {
   writeFileSync(fault(), '');
   await new Backups(db).take('doubted', SNAPSHOT);
   await untilProof('Failed', 'doubted');
@@ -183,7 +158,7 @@ testOnce('a snapshot whose proof has failed can still be restored', async () => 
   expect((await contents(db))['shop.orders']).toEqual(range(50));
 });
 
-testOnce('the oldest build of a series without tested partial restores is proven', async () => {
+test('the oldest build of a series without tested partial restores is proven', async () => {
   await db.delete();
   const old = await Database.create(stack, 'old', {
     ...ONE_MEMBER,

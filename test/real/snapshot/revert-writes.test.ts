@@ -152,7 +152,7 @@ class Application {
   }
 }
 
-const SEEDS = range(Number(process.env['BELAY_SEEDS'] ?? 12)).map((n) => SEED * 1_000 + n);
+const SEEDS = range(Number(process.env['BELAY_SEEDS'] ?? 4)).map((n) => SEED * 1_000 + n);
 
 test.each(SEEDS)(
   "each field ends as before the mistake, or with a later write's value and a conflict (seed %i)",

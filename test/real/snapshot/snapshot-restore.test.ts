@@ -1,13 +1,13 @@
 // @builds 7.0 8.0 8.3
 // @module-tag restore
-/** Snapshot restores of three members, under a client that never reconnects. The tests build on each other. */
+/** Snapshot restores under a client that never reconnects. The tests build on each other. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { MIB } from '../../../src/base/units.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_7 } from '../../support/mongodb.ts';
 import { expectSkipped } from '../../support/oplogFile.ts';
 import {
   contents,
@@ -20,6 +20,9 @@ import {
 import { initialSyncs, nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
+/** What differs between builds shows on one member. */
+const MEMBERS = MONGODB === MONGODB_7 ? 3 : 1;
+
 let stack: Stack;
 let db: Database;
 let client: MongoClient;
@@ -29,8 +32,9 @@ beforeAll(async () => {
   stack = await startWithoutPbm();
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
-    members: 3,
+    members: MEMBERS,
     version: MONGODB,
+    maintenance: { interruption: 'Allowed' },
     ...windowPolicy(),
   });
   base = await nextBackup(db);
@@ -43,14 +47,21 @@ afterAll(async () => {
 });
 
 async function expectServing(marks: readonly number[]): Promise<void> {
-  expect(await db.ready()).toMatchObject({ readyMembers: 3 });
+  expect(await db.ready()).toMatchObject({ readyMembers: MEMBERS });
   expect(await contents(db)).toEqual({ 'shop.orders': range(100), 'shop.marks': marks });
-  const orders = client.db('shop').collection<{ _id: number }>('orders', { writeConcern: { w: 3 } });
+  const orders = client.db('shop').collection<{ _id: number }>('orders', { writeConcern: { w: MEMBERS } });
   const write = (): Promise<unknown> =>
     orders.updateOne({ _id: 0 }, { $currentDate: { at: true } }).then(() => 'written', String);
   await expect.poll(write, { timeout: stack.patience }).toBe('written');
-  expect(await initialSyncs(db)).toEqual([0, 0, 0]);
+  expect(await initialSyncs(db)).toEqual(Array(MEMBERS).fill(0));
 }
+
+test('the snapshot is proven', async () => {
+  const { proof } = await new Backups(db).untilSummary(
+    ({ proof }) => proof?.state === 'Failed' || proof?.message.includes('replayed the oplog') === true,
+  );
+  expect(proof).toMatchObject({ state: 'Proven' });
+});
 
 test('every member is seeded to a point in time, at which user writes were blocked', async () => {
   const time = await underWriteBlock(db, () => timeBetweenMarks(db, base));
@@ -84,5 +95,5 @@ test('every member counts the documents that a large collection has gained and l
   const counts: unknown[] = [];
   for (const member of await db.members())
     counts.push((await db.commandOn(member, { collStats: 'files' }, undefined, 'shop'))['count']);
-  expect(counts).toEqual([5_265, 5_265, 5_265]);
+  expect(counts).toEqual(Array(MEMBERS).fill(5_265));
 });

@@ -1,7 +1,7 @@
 // @module-tag restore
 /**
  * Seeded snapshots of one member under a writer, with a fault in each. A snapshot restores exactly or has failed, and leaves no
- * spool or local copy. BELAY_SEEDS=20 runs that many seeds, from BELAY_SEED on. The tests run in order.
+ * spool or local copy. BELAY_SEEDS=20 runs that many seeds, from BELAY_SEED on; nine have every fault. The tests run in order.
  */
 import { createHash } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -211,7 +211,9 @@ async function whileRefusing(name: string, work: () => Promise<unknown>): Promis
 }
 
 const FIRST_SEED = Number(process.env['BELAY_SEED'] ?? 0);
-const CASES = range(Number(process.env['BELAY_SEEDS'] ?? Object.keys(FAULTS).length)).map((n) => {
+/** By default: a killed agent, a full spool, and a full volume under a spool and under a local copy. */
+const SEEDS = process.env['BELAY_SEEDS'] ? range(Number(process.env['BELAY_SEEDS'])) : [0, 2, 3, 8];
+const CASES = SEEDS.map((n) => {
   const [seed, faults] = [FIRST_SEED + n, Object.entries(FAULTS)];
   const [title, fault] = faults[seed % faults.length]!;
   const method = (seed + Math.floor(seed / faults.length)) % 2 === 0 ? 'Online' : 'Locked';

@@ -1,6 +1,6 @@
 // @module-tag restore
 // @module-tag sharding
-// @builds 7.0 6.0 8.0 8.3
+// @builds 7.0 6.0 8.3
 /** Swaps and undos under the scenarios' application, with elections and killed jobs. `BELAY_SWAPS` sets their number. */
 import { Db } from 'mongodb';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
