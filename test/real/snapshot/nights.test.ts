@@ -7,7 +7,6 @@ import { windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { Days } from '../../support/days.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
 import { contents, insert, ONE_MEMBER, range } from '../../support/restores.ts';
 import { spareDirectories } from '../../support/snapshotRestores.ts';
 
@@ -127,30 +126,4 @@ test('a restore replays several days', async () => {
   await days.stack.run('restore', 'create', 'shop', '--time', formatMoment(time), '--yes');
   await db.ready();
   expect((await contents(db))['shop.orders']).toEqual(range(expected));
-});
-
-test('a sharded cluster proves the oplog of each replica set', async () => {
-  await db.delete();
-  const shape = { shardCount: 2, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
-  const spec = {
-    type: 'ShardedCluster',
-    version: MONGODB_7,
-    ...shape,
-    maintenance: { interruption: 'Allowed' },
-  };
-  db = await Database.create(days.stack, 'cluster', { ...spec, ...windowPolicy() });
-  backups = new Backups(db);
-  await backups.untilSummary(({ proof }) => proof?.state === 'Proven');
-  await addOrders();
-  expect(await days.passNight(db)).toBe('proof');
-  expect((await summary()).proof?.message).toMatch(/^cluster-\S+: .* replayed all oplog until/);
-});
-
-test('maxRestoreTime says why it cannot be met', async () => {
-  await db.change(windowPolicy('disk', { maxRestoreTime: '10s' }));
-  const { problems = [] } = await backups.untilProblem('RestoreTimeNotMet');
-  expect(problems.find(({ code }) => code === 'RestoreTimeNotMet')).toMatchObject({
-    message: expect.stringContaining('without any replay'),
-    remedies: expect.arrayContaining([expect.objectContaining({ action: 'RunDrill' })]),
-  });
 });

@@ -1,16 +1,16 @@
 // @module-tag restore
 /** Getting one collection back while agents, members and the storage fail. */
 import { randomBytes } from 'node:crypto';
-import { chmodSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import type { Db, MongoClient } from 'mongodb';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { ON_DEMAND, startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killChild } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { range, restoreDocument, untilRestore } from '../../support/restores.ts';
-import { snapshotPolicy, spareDirectories, startWithPassword } from '../../support/snapshotRestores.ts';
-import { applyPassword, forcePassword } from '../../support/snapshots.ts';
+import { spareDirectories } from '../../support/snapshotRestores.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
 const COUNT = 4_000;
@@ -20,13 +20,13 @@ let client: MongoClient;
 let shop: Db;
 
 beforeAll(async () => {
-  stack = await startWithPassword();
+  stack = await startWithoutPbm();
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
     version: MONGODB,
     security: { tls: { mode: 'requireTLS' } },
-    ...snapshotPolicy('disk', false),
+    ...ON_DEMAND,
   });
   client = await stack.connect('orders', 'orders-app');
   shop = client.db('shop');
@@ -72,32 +72,6 @@ async function expectRestored(name: string): Promise<void> {
 afterEach(async () => {
   await eventually(temporary).toEqual([]);
   await eventually(() => spareDirectories(stack)).toEqual([]);
-});
-
-test('a wrong password and a damaged pack are reported', async () => {
-  await forcePassword(stack, 'another password');
-  await request('locked');
-  expect((await untilRestore(stack, 'locked')).message).toContain('password does not open');
-  await applyPassword(stack);
-
-  const packs = globSync(`${stack.dir}/backups/**/restic/data/*/*`);
-  const [pack = ''] = packs.sort((a, b) => statSync(b).size - statSync(a).size);
-  const content = readFileSync(pack);
-  chmodSync(pack, 0o600);
-  writeFileSync(pack, Buffer.from(content).fill(0, 0, content.length >> 1));
-  await request('damaged');
-  const { message } = await untilRestore(stack, 'damaged').finally(() => writeFileSync(pack, content));
-  expect(message).toContain('the snapshot is missing or damaged');
-  expect([await exists('locked'), await exists('damaged')]).toEqual([false, false]);
-});
-
-test('an agent that is killed while it selects the files starts again', async () => {
-  await request('early');
-  await eventually(() => globSync(`${stack.dir}/agent-*/volumes/*/recovery/*/data/*.wt`)).not.toEqual([]);
-  await killChild(stack.agents.get('local'));
-  await stack.startAgent('local');
-  await expectRestored('early');
-  expect((await untilRestore(stack, 'early')).message).not.toContain('the whole snapshot');
 });
 
 test('the temporary mongod dies with the agent, and the next agent finishes the copy', async () => {

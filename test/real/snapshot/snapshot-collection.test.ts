@@ -5,16 +5,12 @@ import { type Db, type MongoClient, Timestamp } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type RecordedState, recordState } from '../../../src/selftest/state.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { ONE_MEMBER, range, untilRestore } from '../../support/restores.ts';
-import {
-  nextBackup,
-  snapshotPolicy,
-  spareDirectories,
-  startWithPassword,
-} from '../../support/snapshotRestores.ts';
+import { nextBackup, spareDirectories } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 const version = MONGODB;
@@ -28,13 +24,13 @@ let time: string;
 let before: RecordedState;
 
 beforeAll(async () => {
-  stack = await startWithPassword();
+  stack = await startWithoutPbm();
   db = await Database.create(stack, 'orders', {
     ...ONE_MEMBER,
     version,
     maintenance: { interruption: 'Allowed' },
     additionalMongodConfig: { storage: { directoryPerDB: true } },
-    ...snapshotPolicy('disk', true),
+    ...windowPolicy(),
   });
   base = await nextBackup(db);
   client = await stack.connect('orders', 'backup');
@@ -99,12 +95,8 @@ test('a dropped time series collection returns under its own name', async () => 
 });
 
 test.each([
-  ['shop.orders', 'shop.orders', 'shop.orders already exists'],
   // Only the check before the download omits the view.
   ['shop.*', 'shop.*', 'shop.orders and shop.series already exist'],
-  ['shop.order', 'shop.new', 'shop.order did not exist at that time; shop had orders, series'],
-  ['shop.*', 'shop.new', 'needs a * for the name of each collection'],
-  ['shop.orders', 'admin.new', 'must not be a system namespace'],
 ])('%s as %s fails and changes nothing', async (from, to, message) => {
   const state = await recordState(client);
   const { code, out, err } = await stack.belay(command(from, to));

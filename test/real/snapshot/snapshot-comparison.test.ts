@@ -4,17 +4,13 @@
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type Moment, Workload } from '../../../src/selftest/workload.ts';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { ONE_MEMBER, range } from '../../support/restores.ts';
-import {
-  initialSyncs,
-  nextBackup,
-  snapshotPolicy,
-  startWithPassword,
-} from '../../support/snapshotRestores.ts';
+import { initialSyncs, nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 const version = MONGODB;
@@ -70,13 +66,13 @@ async function momentOfUnfinishedWork(): Promise<Moment> {
 }
 
 beforeAll(async () => {
-  stack = await startWithPassword();
+  stack = await startWithoutPbm();
   [source, copy] = await Promise.all([
     Database.create(stack, 'source', {
       ...SPEC,
       members: 3,
       additionalMongodConfig: SMALL_OPLOG,
-      ...snapshotPolicy('disk', true),
+      ...windowPolicy(),
     }),
     Database.create(stack, 'copy', SPEC),
   ]);

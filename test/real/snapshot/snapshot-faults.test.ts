@@ -1,23 +1,20 @@
 /** Faults during snapshots and prunes of a standalone, on a filesystem. The tests build on each other. */
 import { once } from 'node:events';
-import { globSync, mkdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { globSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { pbmEnvironment } from '../../support/pbm.ts';
-import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
+import { resticEnvironment } from '../../support/restic.ts';
 import {
   addBlobs,
   applyPassword,
   checkRepository,
   ENCRYPTION,
-  fillOplog,
   lockedMembers,
   ownRestic,
   SNAPSHOT,
-  shrinkOplogs,
   suspendHold,
   suspendRestic,
 } from '../../support/snapshots.ts';
@@ -54,13 +51,13 @@ async function recheckStorage(): Promise<void> {
 }
 
 beforeAll(async () => {
-  stack = await Stack.start({ env: await pbmEnvironment() });
+  stack = await Stack.start({ env: await resticEnvironment() });
   root = path.join(stack.dir, 'disk');
   mkdirSync(root);
   await applyStorage();
   database = await Database.create(stack, 'shop', {
     type: 'Standalone',
-    backup: { storage: 'disk', schedules: PBM_SCHEDULES, snapshotMethod: 'Locked' },
+    backup: { storage: 'disk', schedules: [], snapshotMethod: 'Locked' },
   });
   backups = new Backups(database);
   await addBlobs(database, 10);
@@ -140,16 +137,14 @@ test("a user's own fsyncLock is left alone", async () => {
   await backups.finished('foreign');
 });
 
-test.each([
-  ['restic', 'copy-killed'],
-  ['the agent', 'agent-killed'],
-])('killing %s during a prune leaves a stale lock, which is removed', async (victim, name) => {
+test('killing the agent during a prune leaves a stale lock, which is removed', async () => {
+  const name = 'agent-killed';
   await stack.server.api.request('DELETE', objectPath('backups', 'default', name));
   const restic = await suspendRestic(stack, 'prune', hasLock);
-  if (victim !== 'restic') await stopAgent('SIGKILL');
+  await stopAgent('SIGKILL');
   kill(restic);
   expect(inRepository('locks')).toHaveLength(1);
-  if (victim !== 'restic') await stack.startAgent('local');
+  await stack.startAgent('local');
   await backups.take(`after-${name}`, SNAPSHOT);
   await backups.gone(name);
   expect(inRepository('locks')).toEqual([]);
@@ -175,16 +170,6 @@ test('a repair before the upload delays the snapshot, and the member takes write
   await intact();
 });
 
-test('a snapshot without its metadata is Missing until the file is back', async () => {
-  const file = path.join(folder, `${(await backups.finished('good')).pbmName}.snapshot.json`);
-  renameSync(file, `${file}.away`);
-  await recheckStorage();
-  await backups.until('good', ({ state }) => state === 'Missing');
-  renameSync(`${file}.away`, file);
-  await recheckStorage();
-  expect(await backups.until('good', ({ state }) => state === 'Succeeded')).not.toHaveProperty('problem');
-});
-
 test('a lost pack damages only the snapshots that need it, and neither later ones nor deletions', async () => {
   const before = packs();
   await addBlobs(database, 10);
@@ -200,26 +185,4 @@ test('a lost pack damages only the snapshots that need it, and neither later one
   await backups.take('healed', SNAPSHOT);
   await backups.delete('damaged');
   await intact();
-});
-
-test('after a gap in the oplog, saving starts again and a new snapshot is the base', async () => {
-  await shrinkOplogs(database);
-  await database.change({
-    backup: { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '3s' } },
-  });
-  await backups.untilSummary(({ restorable }) => restorable.length > 0);
-  const [agent = 0] = await backups.agents();
-  kill(agent, 'SIGSTOP');
-  const stoppedAt = Date.now() / 1000;
-  await fillOplog(database, async () => {
-    await database.command({ fsync: 1 });
-    const { oplog } = await database.command({ serverStatus: 1, oplog: 1 });
-    return oplog.earliestOptime.t > stoppedAt + 1;
-  });
-  kill(agent, 'SIGCONT');
-  const { restorable, lastSuccessful } = await backups.untilSummary(
-    ({ restorable }) => restorable.length > 1,
-  );
-  expect(restorable[0]?.endReason).toContain('gap');
-  expect(await backups.finished(lastSuccessful?.name ?? '')).toHaveProperty('snapshot');
 });

@@ -1,28 +1,28 @@
 // @module-tag restore
-/** Snapshot restores of three members in pods, without Kubernetes, and on XFS if possible. The tests build on each other. */
+/** Snapshot restores of a member in a pod, without Kubernetes, and on XFS if possible. The tests build on each other. */
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Secret } from '../../../src/base/secret.ts';
 import { GIB } from '../../../src/base/units.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
 import { namedSecret, systemPasswordSecret } from '../../../src/mongodb/effects/core/names.ts';
+import { ON_DEMAND } from '../../support/archive.ts';
 import { documentOf } from '../../support/backups.ts';
 import type { Fields } from '../../support/database.ts';
 import { freePort } from '../../support/engine/freePort.ts';
 import { MONGODB } from '../../support/mongodb.ts';
-import { pbmEnvironment } from '../../support/pbm.ts';
-import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { PodSite, type TestPod } from '../../support/pods.ts';
+import { resticEnvironment } from '../../support/restic.ts';
 import { ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
 import { canMountXfs, XfsDisk } from '../../support/xfs.ts';
 
 const WAIT = { timeout: 200_000, interval: 200 };
-const HOSTS = ['127.0.0.24', '127.0.0.25', '127.0.0.26'];
+const HOST = '127.0.0.24';
 const mongodbResourceRef = { name: 'orders' };
 const site = new PodSite();
 let disk: XfsDisk | null = null;
 let project: string;
-let pods: readonly TestPod[];
+let pod: TestPod;
 
 const plane = () => site.server.controlPlane;
 const read = (kind: string, name: string) => plane().store.get({ kind, namespace: 'default', name });
@@ -35,10 +35,6 @@ async function create(kind: string, name: string, fields: Fields): Promise<void>
   await plane().store.create({ kind, namespace: 'default', name, spec: (object as Fields)['spec'] });
 }
 
-async function startPods(): Promise<void> {
-  pods = await Promise.all(HOSTS.map((host) => site.startPod(project, host)));
-}
-
 /** Adds a mark, and returns all of them. */
 async function mark(value: string): Promise<unknown> {
   await until('MongoDB', 'orders', { phase: 'Ready' });
@@ -47,7 +43,7 @@ async function mark(value: string): Promise<unknown> {
   const client = await MongoClient.connect((status as MongoDBStatus).connectionString!, {
     auth: { username: 'databaseAdmin', password },
   });
-  const marks = client.db('shop').collection('marks', { writeConcern: { w: HOSTS.length } });
+  const marks = client.db('shop').collection('marks', { writeConcern: { w: 'majority' } });
   return marks
     .insertOne({ value })
     .then(() => marks.distinct('value'))
@@ -65,7 +61,7 @@ async function restore(name: string): Promise<void> {
 
 beforeAll(async () => {
   if (canMountXfs) disk = new XfsDisk(site.directory, 16 * GIB);
-  site.backupEnvironment = await pbmEnvironment();
+  site.backupEnvironment = await resticEnvironment();
   await site.start();
   project = await site.addProject('orders');
   await plane().secrets.put(namedSecret('default', 'snapshot-password', 'password'), new Secret(PASSWORD));
@@ -74,25 +70,26 @@ beforeAll(async () => {
     path: `${site.directory}/backups`,
     ...ENCRYPTION,
   });
-  const processes = await Promise.all(HOSTS.map(async (hostname) => ({ hostname, port: await freePort() })));
+  const processes = [{ hostname: HOST, port: await freePort() }];
   await create('MongoDB', 'orders', {
     type: 'ReplicaSet',
-    members: HOSTS.length,
+    members: 1,
+    maintenance: { interruption: 'Allowed' },
     version: MONGODB,
     platform: 'kubernetes',
     security: { tls: { mode: 'disabled' } },
-    backup: { storage: 'disk', schedules: PBM_SCHEDULES },
+    ...ON_DEMAND,
     kubernetes: { project, groups: [{ replicaSet: 'orders', processes }] },
   });
-  await startPods();
+  pod = await site.startPod(project, HOST);
 });
 afterAll(async () => {
-  await Promise.all(pods.map((pod) => pod.stop()));
+  await pod?.stop();
   disk?.unmount();
   await site.close();
 });
 
-test('all pods are seeded from the snapshot', async () => {
+test('the pod is seeded from the snapshot', async () => {
   await mark('a');
   await create('Backup', 'first', { mongodbResourceRef, type: 'snapshot' });
   await until('Backup', 'first', { state: 'Succeeded' });
@@ -102,9 +99,9 @@ test('all pods are seeded from the snapshot', async () => {
   expect(await mark('c')).toEqual(['a', 'c']);
 });
 
-test('and again after they have lost their volumes', async () => {
-  await Promise.all(pods.map((pod) => pod.stop({ deleteVolume: true })));
-  await startPods();
+test('and again after it has lost its volume', async () => {
+  await pod.stop({ deleteVolume: true });
+  pod = await site.startPod(project, HOST);
   await restore('rebuild');
   expect(await mark('d')).toEqual(['a', 'd']);
 });

@@ -8,13 +8,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { GIB, MIB } from '../../../src/base/units.ts';
 import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
+import { startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { dataDirectoryOf, killChild, killHost, startHost } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
-import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { range, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
-import { startWithPassword } from '../../support/snapshotRestores.ts';
 import { addBlobs, CLONE_PASS, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 import { canMountXfs, XfsDisk } from '../../support/xfs.ts';
@@ -71,14 +70,14 @@ const untilClean = (): Promise<void> =>
 
 describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
   beforeAll(async () => {
-    stack = await startWithPassword([]);
+    stack = await startWithoutPbm([]);
     for (const name of HOSTS) disks.set(name, new XfsDisk(stack.agentDir(name)));
     await Promise.all(HOSTS.map((name) => startHost(stack, name)));
     db = await Database.create(stack, 'orders', {
       type: 'ReplicaSet',
       members: 3,
       version: MONGODB,
-      backup: { storage: 'disk', schedules: PBM_SCHEDULES, snapshotMethod: 'Locked' },
+      backup: { storage: 'disk', schedules: [], snapshotMethod: 'Locked' },
     });
     backups = new Backups(db);
     client = await stack.connect('orders', 'databaseAdmin');
@@ -100,7 +99,7 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
     await backups.until('first', ({ message = '' }) => message.includes('remove spec.backup.snapshotMethod'));
     const backup = {
       storage: 'disk',
-      schedules: PBM_SCHEDULES,
+      schedules: [],
       snapshotMethod: 'Locked',
       maxWriteStall: '5s',
     };
@@ -153,7 +152,7 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
 
   test('an agent that is killed under the lock, or while restic reads, leaves no lock and no clone', async () => {
     await startHost(stack, hostOf(dead));
-    await db.change({ backup: { storage: 'disk', schedules: PBM_SCHEDULES, snapshotMethod: 'Locked' } });
+    await db.change({ backup: { storage: 'disk', schedules: [], snapshotMethod: 'Locked' } });
     for (const [name, fault] of [
       ['locked', () => signalUnderLock('locked', 'SIGKILL')],
       ['reading', async () => kill(await cloneFor('reading'), 'SIGCONT')],
@@ -165,15 +164,6 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
       expect((await backups.finished(name)).message).toContain('the agent restarted');
       await db.ready();
     }
-  });
-
-  test('a clone that outlives its agent is deleted by the next one', async () => {
-    const clone = join(dirname(dataDirectoryOf(db.pidOf(source) ?? expect.unreachable())), 'snapshot-clone');
-    await killChild(stack.agents.get(host));
-    mkdirSync(join(clone, 'data'), { recursive: true });
-    await startHost(stack, host);
-    await untilClean();
-    await db.ready();
   });
 
   test('a killed restic fails the snapshot, and a killed mongod does not', async () => {

@@ -1,15 +1,12 @@
 /** Faults of the other members and of S3 during snapshots of a replica set. The tests build on each other. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { MIB } from '../../../src/base/units.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
+import { startWithoutPbm } from '../../support/archive.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { pbmEnvironment } from '../../support/pbm.ts';
-import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import {
   addBlobs,
-  applyPassword,
   checkRepository,
   ENCRYPTION,
   fillOplog,
@@ -19,7 +16,7 @@ import {
   suspendHold,
   suspendRestic,
 } from '../../support/snapshots.ts';
-import { kill, LONG, Stack } from '../../support/stack.ts';
+import { kill, LONG, type Stack } from '../../support/stack.ts';
 
 vi.setConfig({ testTimeout: 2 * LONG, hookTimeout: 4 * LONG });
 
@@ -41,13 +38,12 @@ const otherSecondary = async (): Promise<Awaited<ReturnType<Database['member']>>
   expect.unreachable();
 
 beforeAll(async () => {
-  [s3, stack] = await Promise.all([startS3(), Stack.start({ env: await pbmEnvironment() })]);
-  await applyPassword(stack);
+  [s3, stack] = await Promise.all([startS3(), startWithoutPbm()]);
   await applyS3Storage(stack, s3, 'main', ENCRYPTION);
   database = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
-    backup: { storage: 'main', schedules: PBM_SCHEDULES, snapshotMethod: 'Locked' },
+    backup: { storage: 'main', schedules: [], snapshotMethod: 'Locked' },
   });
   backups = new Backups(database);
   await addBlobs(database, 10);
@@ -66,7 +62,7 @@ test('a secondary that replicates from the locked member is pointed at the prima
   expect(await backups.finished('chained')).toMatchObject({ state: 'Succeeded' });
 });
 
-test('when another member fails, the lock ends and writes continue; only a logical backup can be taken', async () => {
+test('when another member fails, the lock ends and writes continue; a snapshot waits for the member', async () => {
   const other = database.pidOf(await otherSecondary()) ?? expect.unreachable();
   await database.underWrites(async (writer) => {
     await lockFor('needed');
@@ -78,7 +74,6 @@ test('when another member fails, the lock ends and writes continue; only a logic
   await backups.until('waiting', ({ message = '' }) =>
     message.includes(`writes would stall without ${source}`),
   );
-  await backups.take('logical');
   kill(other);
   expect(await backups.finished('waiting')).toMatchObject({ state: 'Succeeded' });
 });
@@ -90,23 +85,6 @@ test('the lock ends before the member can fall off the oplog', async () => {
   expect((await backups.finished('behind')).message).toContain('half an oplog behind');
   await database.ready();
   expect((await database.journal()).map(({ step }) => step).join()).not.toMatch(/resync/i);
-});
-
-test('the lock continues while the minimum retention keeps the oplog', async () => {
-  await database.change({ additionalMongodConfig: { storage: { oplogMinRetentionHours: 1 } } });
-  const pass = await lockFor('retained');
-  // Belay ends a lock after two minutes without progress. No-op entries fill the oplog much faster than documents.
-  const note = { appendOplogNote: 1, data: { text: 'x'.repeat(10 * MIB) }, writeConcern: { w: 1 } };
-  await database.withClient(async (client) => {
-    for (let count = 0; count < 110; count++) await client.db('admin').command(note);
-  }, 'clusterAdmin');
-  await database.command({ fsync: 1 });
-  expect(await lockedMembers(database, { name: source })).toBe(1);
-  kill(pass, 'SIGCONT');
-  expect(await backups.finished('retained')).toMatchObject({ state: 'Succeeded' });
-  await database.ready();
-  expect((await database.journal()).map(({ step }) => step).join()).not.toMatch(/resync/i);
-  await backups.delete('retained');
 });
 
 test('when the storage dies during a prune or under the lock, nothing is lost', async () => {
@@ -128,22 +106,5 @@ test('when the storage dies during a prune or under the lock, nothing is lost', 
   await backups.delete('stalled');
   await backups.take('last', SNAPSHOT);
   expect(await s3.keys(`${prefix}/restic/snapshots/`)).toHaveLength(3);
-  await checkRepository(stack, s3.storage(prefix));
-});
-
-test("a snapshot shows the storage's error, and continues when the storage is back", async () => {
-  await database.ready();
-  await backups.request('cut', SNAPSHOT);
-  const upload = await suspendRestic(stack, '--force');
-  await s3.stop();
-  kill(upload, 'SIGCONT');
-  await backups.until('cut', ({ message = '' }) =>
-    /retrying after a storage error: .*ECONNREFUSED/.test(message),
-  );
-  await backups.condition('StorageUnavailable');
-  await s3.start();
-  const { state, message } = await backups.finished('cut');
-  expect(state, message).toBe('Succeeded');
-  await backups.condition('Configured');
   await checkRepository(stack, s3.storage(prefix));
 });

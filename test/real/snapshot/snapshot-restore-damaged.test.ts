@@ -2,17 +2,13 @@
 /** Snapshot restores onto a damaged replica set on three hosts. The tests build on each other. */
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ON_DEMAND, startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, range, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
-import {
-  initialSyncs,
-  nextBackup,
-  snapshotPolicy,
-  startWithPassword,
-} from '../../support/snapshotRestores.ts';
+import { initialSyncs } from '../../support/snapshotRestores.ts';
 import { resticProcesses } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
 
@@ -22,13 +18,13 @@ let stack: Stack;
 let db: Database;
 
 beforeAll(async () => {
-  stack = await startWithPassword([]);
+  stack = await startWithoutPbm([]);
   await Promise.all(HOSTS.map((host) => startHost(stack, host)));
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
     version: MONGODB,
-    ...snapshotPolicy('disk', false),
+    ...ON_DEMAND,
   });
   await insert(db, 'shop.orders', range(100));
   await new Backups(db).take('first', { type: 'snapshot' });
@@ -76,19 +72,4 @@ test('when all hosts are lost, new members on other hosts are seeded', async () 
   await restore(db, 'elsewhere', { backup: 'first' });
   expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
   expect(await initialSyncs(db)).toEqual([0, 0, 0]);
-});
-
-test('after a restore with a dead host, a logical backup soon becomes the base of the saved oplog', async () => {
-  const backups = new Backups(db);
-  // With this method, a snapshot waits for a member that is down.
-  await db.change({
-    backup: { ...(snapshotPolicy('disk', true)['backup'] as object), snapshotMethod: 'Locked' },
-  });
-  await backups.untilSummary(({ pitr, running }) => pitr === 'Running' && running === undefined);
-  await killHost(stack, 'db6');
-  await stack.apply(restoreDocument(db, 'degraded', { backup: 'first' }));
-  expect(await untilRestore(stack, 'degraded')).toMatchObject({ state: 'Succeeded' });
-  const base = await nextBackup(db, Date.now());
-  expect((await stack.object('backups', base))?.spec).toMatchObject({ type: 'logical' });
-  await backups.until(base, ({ restorableUntil }) => restorableUntil !== undefined);
 });

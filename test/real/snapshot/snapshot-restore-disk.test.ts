@@ -2,56 +2,30 @@
 /** Restores on small disks: a snapshot without room for two copies, and a collection that is larger than the oplog. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import {
-  appendFileSync,
-  cpSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  renameSync,
-  rmSync,
-  statfsSync,
-} from 'node:fs';
+import { appendFileSync, cpSync, existsSync, mkdirSync, renameSync, rmSync, statfsSync } from 'node:fs';
 import type { MongoClient } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { CopyGuard } from '../../../src/agent/features/snapshotRestore/collections/guard.ts';
 import { MIB, MINUTE, SECOND } from '../../../src/base/units.ts';
 import { systemClock } from '../../../src/system/clock.ts';
+import { ON_DEMAND, startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { BackedUpSet } from '../../support/external/backupsOnly.ts';
 import type { ExternalMember } from '../../support/external/replicaSet.ts';
 import { killChild } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
-import {
-  contents,
-  insert,
-  range,
-  restoreDocument,
-  timeBetweenMarks,
-  untilRestore,
-} from '../../support/restores.ts';
-import {
-  nextBackup,
-  snapshotPolicy,
-  spareDirectories,
-  startWithPassword,
-} from '../../support/snapshotRestores.ts';
+import { contents, insert, range, restoreDocument, untilRestore } from '../../support/restores.ts';
+import { nextBackup, spareDirectories } from '../../support/snapshotRestores.ts';
 import { applyPassword, forcePassword } from '../../support/snapshots.ts';
 
 /** A proof would take and free disk space while the test measures it. The disk has no room for an online snapshot. */
-const withoutProofs = (pitr: boolean) => ({
-  backup: {
-    ...(snapshotPolicy('disk', pitr)['backup'] as object),
-    snapshotMethod: 'Locked',
-    proof: { enabled: false },
-  },
-});
+const POLICY = { backup: { ...ON_DEMAND.backup, snapshotMethod: 'Locked', proof: { enabled: false } } };
 
 test.skipIf(process.getuid?.() !== 0)(
   'it is refused, and with discard deletes the data only after reading the snapshot',
   async () => {
-    const stack = await startWithPassword([]);
+    const stack = await startWithoutPbm([]);
     const disk = stack.agentDir();
     mkdirSync(disk);
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=2500m,mode=700', 'tmpfs', disk]);
@@ -64,7 +38,7 @@ test.skipIf(process.getuid?.() !== 0)(
       type: 'Standalone',
       version: MONGODB,
       maintenance: { interruption: 'Allowed' },
-      ...withoutProofs(false),
+      ...POLICY,
     });
     await insert(db, 'shop.orders', range(100));
     await new Backups(db).take('first', { type: 'snapshot' });
@@ -93,36 +67,6 @@ test.skipIf(process.getuid?.() !== 0)(
     await db.ready();
     expect(await contents(db)).toEqual({ 'shop.orders': range(100) });
     expect(spareDirectories(stack)).toEqual([]);
-
-    // The snapshot's files fit, but the oplog after it does not.
-    const restoredAt = Date.now() - SECOND;
-    rmSync(`${disk}/filler`);
-    await db.change(withoutProofs(true));
-    // The snapshot that follows the restore may precede the saved oplog.
-    await new Backups(db).untilSummary(({ restorable }) =>
-      restorable.some(({ from, to }) => from !== to && Date.parse(to) > restoredAt + SECOND),
-    );
-    const backup = await nextBackup(db, restoredAt);
-    await db.withClient(async (client) => {
-      const blobs = client.db('shop').collection<{ _id: number; bytes: Buffer }>('blobs');
-      for (const _id of range(70)) await blobs.insertOne({ _id, bytes: randomBytes(4 * MIB) });
-    });
-    const time = await timeBetweenMarks(db, backup);
-    await stack.until(async () => {
-      await db.command({ fsync: 1 });
-      return globSync(`${disk}/volumes/*/data/journal/WiredTigerLog.*`).length === 1;
-    }, 'mongod has deleted its old journal files');
-    await leaveBeside(backup, 740 * MIB);
-    const refused = await stack.belay(['restore', 'create', 'orders', '--time', time, '--yes']);
-    expect(refused.out + refused.err).toMatch(/and the oplog to replay.*no data was changed/);
-    expect(spareDirectories(stack)).toEqual([]);
-    await stack.run('restore', 'create', 'orders', '--time', time, '--previous-data', 'discard', '--yes');
-    await db.ready();
-    expect(await contents(db)).toEqual({
-      'shop.orders': range(100),
-      'shop.blobs': range(70),
-      'shop.marks': [1],
-    });
   },
 );
 

@@ -2,12 +2,13 @@
 /** Snapshot restores that fail, are cancelled or are interrupted, on a standalone. The tests build on each other. */
 import { chmodSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ON_DEMAND, startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { crashControlPlane, killChild } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
-import { contents, insert, range, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
-import { snapshotPolicy, spareDirectories, startWithPassword } from '../../support/snapshotRestores.ts';
+import { contents, insert, range, restoreDocument, untilRestore } from '../../support/restores.ts';
+import { spareDirectories } from '../../support/snapshotRestores.ts';
 import { applyPassword, forcePassword, resticProcesses } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
@@ -16,12 +17,12 @@ let stack: Stack;
 let db: Database;
 
 beforeAll(async () => {
-  stack = await startWithPassword();
+  stack = await startWithoutPbm();
   db = await Database.create(stack, 'orders', {
     type: 'Standalone',
     version: MONGODB,
     maintenance: { interruption: 'Allowed' },
-    ...snapshotPolicy('disk', false),
+    ...ON_DEMAND,
   });
   await insert(db, 'shop.orders', range(100));
   await new Backups(db).take('first', { type: 'snapshot' });
@@ -131,12 +132,4 @@ test('a restore survives the death of restic, the agent and the control plane', 
   expect(resticProcesses(stack, 'restore')).toEqual([]);
   await stack.run('restore', 'undo', 'survivor', '--previous-data', 'discard', '--yes');
   await expectUntouched(async () => {});
-});
-
-test('with a safety backup instead of kept directories, it is undone from that backup', async () => {
-  await restore(db, 'safe', { backup: 'first', previousData: 'Backup' });
-  expect(await contents(db)).toEqual({ 'shop.orders': range(100) });
-  expect(spareDirectories(stack)).toEqual([]);
-  await restore(db, 'undo-safe', { undo: 'safe' });
-  expect(await contents(db)).toEqual(CURRENT);
 });

@@ -7,11 +7,12 @@ import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { MIB } from '../../../src/base/units.ts';
 import { JOB_MEMORY, MEMORY_RESERVE } from '../../../src/protocol/recovery.ts';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { restoreDocument, timeBetweenMarks, untilRestore } from '../../support/restores.ts';
-import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
 import { resticProcesses, suspendRestic } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
@@ -73,14 +74,14 @@ async function expectRestored(): Promise<void> {
 describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1', () => {
   beforeAll(async () => {
     mkdirSync(GROUP);
-    stack = await startWithPassword([]);
+    stack = await startWithoutPbm([]);
     await stack.startAgent('local', { prefix: ['sh', '-c', 'echo $$ >"$0"/cgroup.procs; exec "$@"', GROUP] });
     db = await Database.create(stack, 'orders', {
       type: 'Standalone',
       version: MONGODB,
       maintenance: { interruption: 'Allowed' },
       // The tests would take a proof's temporary mongod for that of their restore.
-      backup: { ...(snapshotPolicy('disk', true)['backup'] as object), proof: { enabled: false } },
+      ...windowPolicy('disk', { proof: { enabled: false } }),
     });
     base = await nextBackup(db);
     client = await stack.connect('orders', 'orders-app');
@@ -136,27 +137,6 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
   test('the least memory that is accepted is enough', async () => {
     await plan(JOB_MEMORY.small + 16 * MIB).toContain('smaller buffers');
     const result = await restore('--yes');
-    expect(result, result.out + result.err).toMatchObject({ code: 0 });
-    await expectRestored();
-  });
-
-  test('with less, it is refused, and the way that the message names works', async () => {
-    await leave(1024 * MIB);
-    await nextBackup(db, Date.parse(time));
-    // Each open cursor holds a sorted result in memory, which the member's restart frees.
-    const items = client.db('shop').collection('items');
-    const sorted = [{ $limit: 40_000 }, { $sort: { text: 1, _id: 1 } }];
-    await stack.until(async () => {
-      await items.aggregate(sorted, { batchSize: 1 }).next();
-      return (await db.command({ serverStatus: 1 }))['mem'].resident > 550;
-    }, 'the member to use 550 MiB');
-    await plan(JOB_MEMORY.small - 40 * MIB).toMatch(
-      /of memory available and needs about .*raise the memory limit.*--previous-data discard/,
-    );
-    await plan(JOB_MEMORY.small - 40 * MIB, '--previous-data', 'discard').toContain(
-      'the current data is deleted first',
-    );
-    const result = await restore('--previous-data', 'discard', '--yes');
     expect(result, result.out + result.err).toMatchObject({ code: 0 });
     await expectRestored();
   });

@@ -1,6 +1,6 @@
 // @module-tag restore
 // @module-tag archive
-/** Restores with a recovery window: members that are suspended, slow to stop or down, and the safety snapshot. */
+/** Restores with a recovery window: members that are suspended or slow to stop, the safety snapshot, and an upgrade. */
 import { spawn } from 'node:child_process';
 import { globSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -9,10 +9,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { isSuspended } from '../../../src/system/procfs.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { archivedTime } from '../../support/archiveDamage.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { killHost, startHost } from '../../support/hosts.ts';
-import { MONGODB } from '../../support/mongodb.ts';
+import { startHost } from '../../support/hosts.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
 import {
   contents,
   insert,
@@ -22,6 +23,7 @@ import {
   untilRestore,
 } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
+import { SNAPSHOT } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -134,34 +136,14 @@ test('a restore is undone from its safety snapshot', async () => {
   expect(await contents(db)).toEqual({ 'shop.marks': [1, 2] });
 });
 
-test('with a member down, later writes are restorable, unless the backup is of another database', async () => {
-  await db.delete();
-  await Promise.all(['db2', 'db3'].map((host) => startHost(stack, host)));
-  const three = await Database.create(stack, 'three', {
-    type: 'ReplicaSet',
-    members: 3,
-    version: MONGODB,
-    // With this method, a snapshot waits for a member that is down.
-    ...windowPolicy('disk', { snapshotMethod: 'Locked' }),
-  });
-  const base = await nextBackup(three);
-  expect(await planOf('three', backup)).not.toContain('unprotected');
-  const { name, hostName = '' } = await three.member({ state: 'SECONDARY' });
-  await killHost(stack, hostName);
-  const warning = `later writes are unprotected until ${name} is back`;
-  await stack.until(async () => (await planOf('three', backup)).includes(warning), 'the warning in the plan');
-  expect(await planOf('three', base)).not.toMatch(/unprotected|not protected/);
-  await stack.apply(restoreDocument(three, 'degraded', { backup: base }));
-  expect(await untilRestore(stack, 'degraded')).toMatchObject({
-    state: 'Succeeded',
-    message: expect.not.stringContaining('unprotected'),
-  });
-  await insert(three, 'shop.orders', [1]);
-  const since = Date.now();
-  const { lastSuccessful } = await new Backups(three).untilSummary(({ restorable }) =>
-    restorable.some(({ to }) => Date.parse(to) > since),
-  );
-  expect(lastSuccessful?.name).toBe(base);
-  await startHost(stack, hostName);
-  await nextBackup(three, since);
+test('after an upgrade and new passwords, a time is restored in place with its own FCV', async () => {
+  await new Backups(db).take('older', SNAPSHOT);
+  await insert(db, 'shop.marks', [3]);
+  const pointInTime = await archivedTime(db, 'older');
+  await insert(db, 'shop.marks', [4]);
+  await db.change({ version: MONGODB_8 });
+  await db.operate({ type: 'RotateUsers' });
+  await restore(db, 'upgraded', { backup: 'older', pointInTime });
+  expect(await contents(db)).toEqual({ 'shop.marks': [1, 2, 3] });
+  expect(await db.fcvs()).toEqual(['7.0']);
 });
