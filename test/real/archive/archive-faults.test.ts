@@ -7,7 +7,14 @@ import { withStorage } from '../../../src/backup/stored/run.ts';
 import { MIB, SECOND } from '../../../src/base/units.ts';
 import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
 import type { StorageTarget } from '../../../src/protocol/storage.ts';
-import { compareWithOplog, segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { MajorityWriter } from '../../../src/selftest/writer.ts';
+import {
+  archivedWrites,
+  compareWithOplog,
+  segmentsIn,
+  startWithoutPbm,
+  windowPolicy,
+} from '../../support/archive.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killChild, killHost, startHost } from '../../support/hosts.ts';
@@ -106,24 +113,13 @@ test('an outage of S3', { timeout: OUTAGE + 400 * SECOND }, () =>
   }),
 );
 
-test('an outage that outlasts the oplog warns, ends the range and starts a snapshot', async () => {
-  await shrinkOplogs(db);
-  await s3.stop();
-  const stopped = Date.now();
-  const overwritten = async () =>
-    (await db.commandOnEach({ serverStatus: 1, oplog: 1 })).every(
-      ({ oplog }) => oplog.earliestOptime.t * SECOND > stopped,
-    );
-  let writes = 0;
-  await fillOplog(db, async () => ++writes > 80);
-  await backups.condition('ArchiveOplogRunningOut');
-  await fillOplog(db, async () => ++writes > 115);
-  await db.commandOnEach({ fsync: 1 });
-  await fillOplog(db, overwritten);
-  await s3.start();
-  await nextBackup(db, stopped);
-  const { restorable } = await backups.untilSummary(({ restorable }) => restorable.length === 2);
-  expect(restorable.map(({ endReason }) => endReason)).toEqual([expect.stringContaining('gap'), undefined]);
+test('a suspension under a writer archives every acknowledged write', async () => {
+  const writer = await MajorityWriter.start(await stack.connect('shop', 'shop-app'), 200);
+  await writer.proceeds();
+  await stack.run('suspend', 'shop').finally(() => writer.close());
+  const archived = new Set(await archivedWrites(storage, 'shop'));
+  expect(writer.acknowledged.filter((id) => !archived.has(id))).toEqual([]);
+  await stack.run('resume', 'shop');
   await backups.condition('Configured');
 });
 
@@ -162,4 +158,34 @@ test('after the loss of all hosts, the bucket has the writes until the last uplo
   const end = timeOf((await segmentsIn(storage, 'shop')).at(-1)!.end.ts);
   console.log(`${acknowledged.at(-1)! - acknowledged[restored - 1]!} ms of acknowledged writes are missing`);
   expect(restored).toBeGreaterThanOrEqual(Math.max(1, acknowledged.filter((time) => time < end).length));
+});
+
+test('an outage that outlasts the oplog warns, ends the range and starts a snapshot', async () => {
+  await db.delete();
+  db = await Database.create(stack, 'small', {
+    ...SPEC,
+    members: 1,
+    maintenance: { interruption: 'Allowed' },
+    ...windowPolicy('s3'),
+  });
+  backups = new Backups(db);
+  await backups.untilSummary(({ restorable }) => restorable.length > 0);
+  await shrinkOplogs(db);
+  await s3.stop();
+  const stopped = Date.now();
+  const overwritten = async () =>
+    (await db.commandOnEach({ serverStatus: 1, oplog: 1 })).every(
+      ({ oplog }) => oplog.earliestOptime.t * SECOND > stopped,
+    );
+  let writes = 0;
+  await fillOplog(db, async () => ++writes > 80);
+  await backups.condition('ArchiveOplogRunningOut');
+  await fillOplog(db, async () => ++writes > 115);
+  await db.commandOnEach({ fsync: 1 });
+  await fillOplog(db, overwritten);
+  await s3.start();
+  await nextBackup(db, stopped);
+  const { restorable } = await backups.untilSummary(({ restorable }) => restorable.length === 2);
+  expect(restorable.map(({ endReason }) => endReason)).toEqual([expect.stringContaining('gap'), undefined]);
+  await backups.condition('Configured');
 });

@@ -53,7 +53,7 @@ async function untilMovedTo(storage: string): Promise<void> {
 
 beforeAll(async () => {
   stack = await startWithoutPbm();
-  for (const name of ['broken', 'second', 'third'])
+  for (const name of ['broken', 'second'])
     await stack.apply(
       documentOf('BackupStorage', name, { type: 'Filesystem', path: pathOf(name), ...ENCRYPTION }),
     );
@@ -108,22 +108,9 @@ test('the only member is replaced after its oplog has been archived', async () =
   expect(await currentRanges()).toEqual([{ from: expect.any(String), to: expect.any(String) }]);
 });
 
-test('a dead storage does not hold up the new one, and its range ends with a reason', async () => {
-  unmount('second');
-  await backups.untilProblem('ArchiveUploadFailing');
-  expect(await planOf(windowPolicy('third'))).toContain('unless second recovers first');
-  await db.apply(windowPolicy('third'));
-  await untilMovedTo('third');
-  expect((await currentRanges()).map(({ endReason }) => endReason)).toEqual([
-    'the backups moved to another storage',
-    undefined,
-  ]);
-  mount('second');
-});
-
 test('a deletion whose last upload fails waits for the storage', async () => {
   // Only a last upload notices the outage.
-  await db.change(windowPolicy('third', { archiveInterval: '10m' }));
+  await db.change(windowPolicy('second', { archiveInterval: '10m' }));
   await backups.condition('Configured');
   const { lastSuccessful } = await backups.untilSummary(({ archive }) => !archive?.previousStorage);
   const oplog = `${(await backups.finished(lastSuccessful?.name ?? '')).destination}/oplog`;

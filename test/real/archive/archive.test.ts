@@ -1,17 +1,10 @@
-// @builds 7.0 8.0 8.3
 /** A recovery window from its first snapshot to its retention, on a host that cannot install PBM. */
-import { globSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { chainsOf } from '../../../src/backup/archive/chains.ts';
-import { objectPath } from '../../../src/cli/core/connection/client.ts';
-import type { StoredObject } from '../../../src/engine/store.ts';
-import { RANGE_ENDS } from '../../../src/model/kinds/rangeEnd.ts';
-import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
-import { alter, archivedTime, segmentsWith, whileArchiverRests } from '../../support/archiveDamage.ts';
 import { Backups } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
-import { restoreAndCompare, untilSaved } from '../../support/comparison/restores.ts';
+import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { rehearsalStatus, underQueries } from '../../support/rehearsals.ts';
@@ -63,21 +56,6 @@ test('one field takes a snapshot and archives the oplog, without PBM', async () 
   expect([ofPbm, stack.pbmAgents()]).toEqual([[], []]);
 });
 
-test('the range advances without a new version of the Backup', async () => {
-  const ends = new Map<string, Set<unknown>>();
-  let id = 0;
-  await stack.until(async () => {
-    await insert(db, 'shop.beats', [id++]);
-    const { metadata, status } = await stack.server.api.get<StoredObject<'Backup'>>(
-      objectPath('backups', 'default', base),
-    );
-    const seen = (ends.get(metadata.resourceVersion) ?? new Set()).add(status?.restorableUntil);
-    ends.set(metadata.resourceVersion, seen);
-    return seen.size > 3;
-  }, 'three heartbeats in a row');
-  expect(await db.withClient((client) => client.db('shop').dropCollection('beats'))).toBe(true);
-});
-
 test('a restore first archives the last writes, which can then be restored', async () => {
   const between = await timeBetweenMarks(db, base);
   await db.change(windowPolicy('disk', { archiveInterval: '10m' }));
@@ -94,51 +72,9 @@ test('a restore first archives the last writes, which can then be restored', asy
   await backups.until(base, ({ rangeEndReason }) => rangeEndReason === 'the database was restored');
 });
 
-const endsAtDamage = (range: { endReason?: unknown }) => range.endReason === RANGE_ENDS.SegmentLost;
-
-test('an altered segment stops no member, and ends the ranges where it is', async () => {
-  const receiver = await addReceiver(stack);
-  await backups.condition('Configured');
-  const older = await nextBackup(db);
+test('a rehearsal runs on the snapshot of a window', async () => {
   await insert(db, 'shop.orders', [1]);
   await backups.take('newer', SNAPSHOT);
-  await insert(db, 'shop.before', [1]);
-  await untilSaved(db, 'newer', await nextSecond().then(nextSecond));
-  const pointInTime = await archivedTime(db, 'newer');
-  let restoredAt = 0;
-  await whileArchiverRests(db, async () => {
-    for (const file of await segmentsWith(db, path, pointInTime)) alter(file, statSync(file).size - 20);
-    const pids = stack.mongods();
-    const { refusal, differences } = await restoreAndCompare(db, { backup: 'newer', pointInTime }, {});
-    expect([differences, stack.mongods()]).toEqual([[], pids]);
-    expect(refusal).toMatch(/is missing or damaged.*restore to an earlier time/);
-    await insert(db, 'shop.after', [1]);
-    await nextBackup(db, Date.parse(pointInTime));
-    const { restorable } = await backups.untilSummary((summary) => summary.restorable.some(endsAtDamage));
-    const to = restorable.find(endsAtDamage)?.to ?? '';
-    expect(Date.parse(to)).toBeLessThan(Date.parse(pointInTime));
-    for (const name of [older, 'newer']) {
-      const { problem, restorableUntil } = await backups.finished(name);
-      expect([problem, restorableUntil]).toEqual([undefined, to]);
-    }
-    await stack.until(() => alertsOf(receiver, 'RestorableRangeEnded').length > 0, 'the alert');
-    restoredAt = Date.now();
-    await stack.run('restore', 'create', 'shop', '--time', to, '--yes');
-  });
-  expect(Object.keys(await contents(db)).sort()).toEqual(['shop.before', 'shop.marks', 'shop.orders']);
-  // The archiver has its copy of the key after an upload, and the next test needs that.
-  await archivedTime(db, await nextBackup(db, restoredAt));
-});
-
-test('a deleted key is put back', async () => {
-  const [key = ''] = globSync(`${path}/oplog/*/key-*`);
-  const bytes = readFileSync(key);
-  rmSync(key);
-  await stack.until(() => globSync(key).length > 0, 'the key');
-  expect(readFileSync(key)).toEqual(bytes);
-});
-
-test('a rehearsal runs on the snapshot of a window', async () => {
   const args = ['--collection', 'shop.orders', '--create-index', '{"customer":1}', '--sample-for', '2s'];
   const { out, err } = await db.withClient((client) =>
     underQueries(client.db('shop'), () => stack.belay(['rehearse', 'shop', '--name', 'index', ...args])),

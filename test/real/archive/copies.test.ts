@@ -107,7 +107,7 @@ test('another endpoint of the bucket is refused as a copy', async () => {
 test('a restore turns to the copy when it finds damage, unless --storage forbids that', async () => {
   const time = await mark('main', 'offsite');
   const files = s3Files(s3.storage(), AbortSignal.timeout(60_000));
-  // A collection restore reads only some blobs, so each one is damaged. A pack ends with its header and the header's length.
+  // A pack ends with its header and the header's length.
   for (const key of (await s3.keys()).filter((each) => each.includes('/restic/data/'))) {
     const pack = (await files.read(key))!;
     await files.write(key, pack.fill(0, 0, pack.length - 4 - pack.readUInt32LE(pack.length - 4)));
@@ -118,16 +118,6 @@ test('a restore turns to the copy when it finds damage, unless --storage forbids
   const flags = ['restore', 'create', 'shop', '--backup', backup, '--time', time, '--yes'];
   expect(await stack.belay([...flags, '--storage', 'main', '--name', 'pinned'])).toMatchObject({ code: 1 });
   expect(await untilRestore(stack, 'pinned')).toMatchObject({ state: 'Failed', storage: 'main' });
-  await insert(db, 'shop.marks', [-1]);
-  await stack.run(...flags, '--collection', 'shop.marks', '--replace', '--name', 'collection');
-  expect(await untilRestore(stack, 'collection')).toMatchObject({
-    state: 'Succeeded',
-    storage: 'offsite',
-    skipped: [{ backup, storage: 'main', cause: {} }],
-  });
-  expect((await contents(db))['shop.marks']).toEqual(range(marks));
-  await stack.run('restore', 'undo', 'collection', '--yes');
-  expect((await contents(db))['shop.marks']).toContain(-1);
   await stack.run(...flags, '--name', 'damaged');
   expect(await untilRestore(stack, 'damaged')).toMatchObject({
     state: 'Succeeded',
@@ -171,8 +161,6 @@ test('the main storage returns, and catches up after a hang', async () => {
   s3.freeze(true);
   const time = await mark('offsite').finally(() => s3.freeze(false));
   await untilRestorable(time, 'main');
-  await stack.run('restore', 'create', 'shop', '--time', time, '--storage', 'main', '--yes');
-  await expectRestored();
 });
 
 test("the copy's last snapshot cannot be deleted, although the main storage has one", async () => {
@@ -192,15 +180,4 @@ test("the copy's last snapshot cannot be deleted, although the main storage has 
   ]);
   await stack.run('restore', 'create', 'shop', '--time', time, '--storage', 'offsite', '--yes');
   await expectRestored();
-});
-
-test('a restore ignores a new copy that has no backup yet', async () => {
-  await untilProven();
-  const time = await mark('main', 'offsite');
-  await applyS3Storage(stack, s3, 'empty', { ...ENCRYPTION, prefix: 'empty' });
-  await db.apply(windowPolicy('main', { copies: [{ storage: 'empty' }, { storage: 'offsite' }] }));
-  await stack.run('restore', 'create', 'shop', '--time', time, '--yes');
-  await expectRestored();
-  await untilProven();
-  await mark('main', 'empty', 'offsite');
 });

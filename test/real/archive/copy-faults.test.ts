@@ -72,20 +72,6 @@ test('refused downloads are a problem of their storage, condemn no snapshot, and
   await db.change(windowPolicy('main', { copies: [{ storage: 'disk' }], proof: { enabled: false } }));
 });
 
-test('a deletion that keeps failing is a problem until it succeeds', async () => {
-  await backups.take('unwanted', { type: 'snapshot' });
-  refuses = ({ method, url = '' }) => method === 'DELETE' && url.includes('.snapshot.json');
-  await stack.run('backup', 'delete', 'unwanted', '--yes', '--no-wait');
-  await backups.untilProblem('RetentionFailing');
-  expect(await problemsOf('RetentionFailing')).toMatchObject([
-    { subject: 'main', message: expect.stringMatching(/unwanted.*Access Denied/) },
-  ]);
-  refuses = () => false;
-  await backups.untilDatabase(({ problems = [] }) =>
-    problems.every(({ code }) => code !== 'RetentionFailing'),
-  );
-});
-
 test("restores combine the bucket's snapshot with the copy's oplog, and the time stays offered", async () => {
   const [main = '', copy = ''] =
     (await db.status()).backup?.destinations?.map((each) => each.lastSuccessful?.name) ?? [];

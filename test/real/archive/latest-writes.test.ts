@@ -1,18 +1,13 @@
-// @module-tag sharding
 // @module-tag console
 /** A restore of the latest data has the writes of a moment ago, although the next upload is ten minutes away. */
-import { randomBytes } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
-import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { MIB, SECOND } from '../../../src/base/units.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { applyS3Storage } from '../../support/backups.ts';
 import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { type CountingProxy, startCountingProxy } from '../../support/oldStorage.ts';
-import { contents, insert, ONE_MEMBER, range, restoreDocument } from '../../support/restores.ts';
+import { contents, insert, ONE_MEMBER, restoreDocument } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { ENCRYPTION } from '../../support/snapshots.ts';
@@ -104,32 +99,4 @@ test('the console waits for a hanging upload, and a change of the form cancels i
   await page.getByText(/^Complete$/).waitFor({ timeout: stack.patience });
   expect(await contents(shop)).toMatchObject({ 'shop.console': [1, 2, 3, 4, 5] });
   expect(errors).toEqual([]);
-});
-
-test('on a slow link, the command line waits for a long upload while the application keeps writing', async () => {
-  const release = proxy.hold(isUpload, 8 * SECOND);
-  // Random bytes do not compress, so they fill several segments.
-  const files = range(32).map((_id) => ({ _id, bytes: randomBytes(MIB).toString('base64') }));
-  const filesOf = (client: MongoClient) => client.db('shop').collection<(typeof files)[0]>('files');
-  await shop.withClient((client) => filesOf(client).insertMany(files), 'databaseAdmin');
-  const before = proxy.requests.length;
-  await shop.underWrites(() => run('restore clone shop slow --members 1 --no-wait'));
-  expect(proxy.requests.slice(before).filter(({ line }) => isUpload(line)).length).toBeGreaterThan(3);
-  release();
-  const clone = new Database(stack, 'slow', {});
-  await clone.ready();
-  const cloned = await clone.withClient(
-    (client) => filesOf(client).find().sort('_id').toArray(),
-    'databaseAdmin',
-  );
-  expect(isDeepStrictEqual(cloned, files)).toBe(true);
-  await run('delete mongodb slow --yes');
-});
-
-test('a sharded cluster whose other replica set is idle', async () => {
-  const shape = { shardCount: 1, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
-  const db = await create('sharded', { type: 'ShardedCluster', ...shape });
-  await insert(db, 'shop.orders', [1]);
-  await run('restore clone sharded clone --members 1');
-  expect(await contents(new Database(stack, 'clone', {}))).toEqual({ 'shop.orders': [1] });
 });

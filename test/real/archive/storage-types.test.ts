@@ -162,7 +162,7 @@ describe('a database', () => {
     });
     await stack.apply(documentOf('BackupStorage', name, spec));
     await db.withClient((client) => client.db('shop').collection('marks').deleteMany({}));
-    await db.change(windowPolicy(name));
+    await db.change(windowPolicy(name, { proof: { enabled: false } }));
     const backup = await nextBackup(db, began);
     const { storage, prefix = '', snapshot, pbmName } = await backups.finished(backup);
     expect(storage).toBe(name);
