@@ -1,11 +1,10 @@
 // @module-tag restore
 // @module-tag sharding
-/** The archive of a sharded cluster, where one command writes to several oplogs. The tests build on each other. */
+/** `belay restore find` on a sharded cluster, where one command writes to several oplogs. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startWithoutPbm, writesLostToRestore } from '../../support/archive.ts';
+import { startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import type { Database } from '../../support/database.ts';
-import { untilIdle } from '../../support/idle.ts';
 import {
   contents,
   findWrites,
@@ -15,8 +14,6 @@ import {
   searchableDatabase,
 } from '../../support/mistakes.ts';
 import { range } from '../../support/restores.ts';
-import { nextBackup } from '../../support/snapshotRestores.ts';
-import { SNAPSHOT } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -86,58 +83,5 @@ test('the restored cluster does not finish the drop', async () => {
     'shop.orders': [],
     'shop.carts': range(201),
     'old.a': range(200),
-  });
-});
-
-test('a restore under a writer archives every acknowledged write that it replaces', async () => {
-  await new Backups(db).take('written', SNAPSHOT);
-  expect(await writesLostToRestore(db, 'written')).toEqual([]);
-});
-
-const rangeEnd = (name: string) =>
-  new Backups(db).until(name, ({ rangeEndReason }) => rangeEndReason !== undefined);
-
-test('resharding ends the range, and a snapshot waits for its end', async () => {
-  const backups = new Backups(db);
-  await backups.take('resharded', SNAPSHOT);
-  const resharding = db
-    .command({ reshardCollection: 'shop.carts', key: { _id: 1, note: 1 }, numInitialChunks: 1 })
-    .catch(String);
-  expect(await rangeEnd('resharded')).toMatchObject({
-    rangeEndReason: 'a collection of shop was resharded or moved, which no restore can replay',
-  });
-  await backups.request('later', SNAPSHOT);
-  // The end of the range also starts a base backup, which can be first in the queue.
-  const queued = await backups.until('later', ({ message = '' }) => /resharding|for backup /.test(message));
-  const first = /for backup (\S+)/.exec(queued.message ?? '')?.[1] ?? 'later';
-  await backups.until(first, ({ message = '' }) => message.includes('resharding'));
-  await db.command({ abortReshardCollection: 'shop.carts' });
-  await resharding;
-  expect(await backups.finished('later')).toMatchObject({ state: 'Succeeded' });
-});
-
-test('a new shard ends the range, and the next snapshot has it', async () => {
-  await new Backups(db).until('later', ({ restorableUntil }) => restorableUntil !== undefined);
-  await untilIdle(db);
-  // The new shard must stay empty, so that the next test can remove it at once.
-  await db.operate({ type: 'StopBalancer' });
-  await db.change({ shardCount: 3 });
-  const { rangeEndReason, restorableUntil = '' } = await rangeEnd('later');
-  expect(rangeEndReason).toBe('a shard was added');
-  const wider = await nextBackup(db, Date.parse(restorableUntil));
-  expect((await new Backups(db).finished(wider)).snapshot?.parts).toHaveLength(4);
-});
-
-test('a shard that is removed by hand ends the range, and fails the next snapshot', async () => {
-  const [backups, wider] = [new Backups(db), await nextBackup(db)];
-  await backups.until(wider, ({ restorableUntil }) => restorableUntil !== undefined);
-  const remove = async (): Promise<boolean> =>
-    (await db.command({ removeShard: 'shop-s2' }))['state'] === 'completed';
-  await stack.until(remove, 'the shard is removed');
-  expect(await rangeEnd(wider)).toMatchObject({ rangeEndReason: 'a shard was removed' });
-  await backups.request('without', SNAPSHOT);
-  expect(await backups.finished('without')).toMatchObject({
-    state: 'Failed',
-    message: expect.stringMatching(/^shop-s2 is no longer a shard.*add it again with addShard/),
   });
 });
