@@ -19,10 +19,13 @@ const rotates = (file: TestFile): boolean =>
 
 /** Divides the slow files outside the core into shares of about equal CPU time. */
 export function sharesOf(files: Files): readonly Files[] {
-  const shares = Array.from({ length: SHARES }, (): TestFile[] => []);
-  for (const file of files.filter(rotates).sort((a, b) => cpuSecondsOf([b]) - cpuSecondsOf([a])))
-    shares.reduce((a, b) => (cpuSecondsOf(b) < cpuSecondsOf(a) ? b : a)).push(file);
-  return shares;
+  const shares = Array.from({ length: SHARES }, () => ({ files: [] as TestFile[], cpuSeconds: 0 }));
+  for (const file of files.filter(rotates).sort((a, b) => costOf(b).cpuSeconds - costOf(a).cpuSeconds)) {
+    const cheapest = shares.reduce((a, b) => (b.cpuSeconds < a.cpuSeconds ? b : a));
+    cheapest.files.push(file);
+    cheapest.cpuSeconds += costOf(file).cpuSeconds;
+  }
+  return shares.map((share) => share.files);
 }
 
 /** The first share is 1. */
