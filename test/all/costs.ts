@@ -9,6 +9,8 @@ export interface Cost {
   readonly cpuSeconds: number;
   /** The peak of their anonymous memory. */
   readonly memoryMiB: number;
+  /** CPU seconds by program. */
+  readonly programs?: Readonly<Record<string, number>>;
 }
 
 export const COSTS = 'test/all/costs.json';
@@ -23,8 +25,10 @@ export const costOf = ({ id }: TestFile): Cost => recorded[id] ?? ASSUMED;
 /** A record stays while each measurement is within a quarter of it, so that a run rewrites few lines. */
 export function newRecord(record: Cost | undefined, measured: Cost | undefined): Cost | undefined {
   if (record === undefined || measured === undefined) return record ?? measured;
-  const isClose = (key: keyof Cost): boolean => Math.abs(measured[key] - record[key]) <= record[key] / 4;
-  return isClose('seconds') && isClose('cpuSeconds') && isClose('memoryMiB') ? record : measured;
+  const isClose = (['seconds', 'cpuSeconds', 'memoryMiB'] as const).every(
+    (key) => Math.abs(measured[key] - record[key]) <= record[key] / 4,
+  );
+  return isClose && record.programs !== undefined ? record : measured;
 }
 
 /** Keeps the records of the other files that still exist. Each file has one line. */

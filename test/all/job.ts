@@ -83,8 +83,11 @@ export class Job {
         seconds: Math.ceil((performance.now() - startedAt) / 1000),
         cpuSeconds: Math.round((this.#meter?.cpuSeconds ?? 0) + this.#sharedCpuSeconds),
         memoryMiB: Math.round(this.#peakMiB),
+        programs: {
+          ...(this.#sharedCpuSeconds > 0 && { cluster: Math.round(this.#sharedCpuSeconds) }),
+          ...this.#meter?.programs(),
+        },
       },
-      programs: this.#meter?.programs() ?? {},
     };
   }
 

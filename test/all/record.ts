@@ -17,8 +17,6 @@ export interface FileResult {
   readonly failed: number;
   readonly skipped: number;
   readonly cost?: Cost;
-  /** CPU seconds by program. */
-  readonly programs?: Readonly<Record<string, number>>;
   /** The full names of the tests that failed. */
   readonly failedTests?: readonly string[];
   /** Whether the last test of the file did not run. */

@@ -20,8 +20,8 @@ type Files = readonly TestFile[];
 /** A file starts at most this often, so that the load of the previous one has begun to show. */
 const SAMPLES_PER_START = 4;
 
-function report({ file, failed, cost, programs = {} }: FileResult): void {
-  const byProgram = Object.entries(programs)
+function report({ file, failed, cost }: FileResult): void {
+  const byProgram = Object.entries(cost?.programs ?? {})
     .slice(0, 5)
     .map((entry) => entry.join(' '));
   const usage = `${cost?.seconds} s, ${cost?.memoryMiB} MiB, ${cost?.cpuSeconds} CPU s (${byProgram.join(', ')})`;

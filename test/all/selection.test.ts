@@ -33,7 +33,7 @@ test('the core has a recovery window', () => {
 });
 
 test('a run records a new file and a changed cost, and keeps the other records', () => {
-  const record = { seconds: 100, cpuSeconds: 40, memoryMiB: 800 };
+  const record = { seconds: 100, cpuSeconds: 40, memoryMiB: 800, programs: { mongod: 30 } };
   expect(newRecord(undefined, record)).toBe(record);
   expect(newRecord(record, undefined)).toBe(record);
   expect(newRecord(record, { seconds: 120, cpuSeconds: 35, memoryMiB: 900 })).toBe(record);
