@@ -225,7 +225,7 @@ const lostSomewhere = new Set<LossKind>();
 
 describe.each(Array.from({ length: SEEDS }, (_, seed) => seed))('seed %i', (seed) => {
   test.each(SITUATIONS)(
-    '$name: a request loses only what it lists and the user accepts',
+    'S17 $name: a request loses only what it lists and the user accepts',
     async (situation) => {
       const world = new World(situation, seed);
       await world.open();

@@ -149,7 +149,7 @@ test('nothing is switched, and the routers start again, if a shard goes silent w
   expect(f.next()).toContain('startMember events-mongos-0');
 });
 
-test('every replica set returns to its live data if one shard goes silent in the switch, and no router starts before', () => {
+test('A12.6 every replica set returns to its live data if one shard goes silent in the switch, and no router starts before', () => {
   const f = new Fixture();
   f.report(/cfg|s\d/);
   expect([...f.next(), ...f.next()]).toEqual(['beginRestore', 'stopRouters', 'stopRouters']);

@@ -102,7 +102,7 @@ test.each([
   ]);
 });
 
-test('a backup without a record says so, except for selected collections', () => {
+test('A12.8 a backup without a record says so, except for selected collections', () => {
   const { settings: _, ...source } = sourceWith();
   expect(notes(source)).toEqual([expect.stringContaining('has no record of its settings')]);
   expect(plannedSettingsNotes(sceneWith(), { source, namespaces: ['shop.*'] })).toEqual([]);
@@ -173,7 +173,7 @@ test('the spec of a clone has the storage options, the tags and the mechanisms o
   expect(specForBackup(backup, 1, undefined, {})).not.toHaveProperty('memberConfig');
 });
 
-test('a snapshot that cannot be checked after the switch fails, and is not rolled back over new writes', () => {
+test('A12.8 a snapshot that cannot be checked after the switch fails, and is not rolled back over new writes', () => {
   const f = new BackupFixture();
   const source = { ...sourceWith(), snapshot: { id: 'ab', filesBytes: 1 } };
   const request = {

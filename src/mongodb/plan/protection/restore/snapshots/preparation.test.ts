@@ -107,7 +107,7 @@ class Fixture extends BackupFixture {
   }
 }
 
-test('all members prepare without a lock, however long it takes, and then switch to the prepared data', () => {
+test('L7 all members prepare without a lock, however long it takes, and then switch to the prepared data', () => {
   const f = new Fixture();
   expect(f.preview()).toBe('prepareData openSnapshot restoreSettings checkResult reapplyUsers');
   expect(f.next()).toEqual(['prepareData 0', 'prepareData 1', 'prepareData 2']);
