@@ -8,6 +8,7 @@ import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import type { Operation } from '../../src/model/index.ts';
 import type { Backup } from '../../src/model/kinds/backup.ts';
+import { textAt } from '../../src/model/schema/paths.ts';
 import { hasEnded } from '../../src/mongodb/effects/core/operationObjects.ts';
 import { isAvoided } from '../../src/mongodb/plan/core/sickMember.ts';
 import type { State } from '../../src/mongodb/plan/core/types.ts';
@@ -296,6 +297,13 @@ export class Run {
       return left.length === 0 ? null : `is reported as Suspended with ${left.length} runtimes`;
     }
     if (status.phase !== 'Ready') return `is ${shown}`;
+    // A database stays Ready while it waits for the reply to a user's change, and its next step waits too.
+    const user = objectsOf(this.#sim, 'MongoDBUser').find(
+      (one) =>
+        textAt(one, 'spec', 'mongodbResourceRef', 'name') === object.metadata.name &&
+        textAt(one, 'status', 'phase') === 'Reconciling',
+    );
+    if (user !== undefined) return `still applies the user ${user.metadata.name}`;
     const stored = this.ctx.scenario.measuresDisks && this.#sim.installation.disk.states.get(uid);
     if (stored && (JSON.parse(stored.text) as State).members.some(isAvoided))
       return 'still avoids a member that was sick';

@@ -411,6 +411,7 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     found: 'a database that was paused before it resumed raised no alert for three minutes',
   },
   { seed: 1_000_002_495, found: 'writes on hanging disks counted as available while no agent could log in' },
+  { seed: 2_180_489, found: 'the L4 check began while a user waited for a lost reply' },
   { seed: 1_000_002_721, found: 'the A13 check required the exit of a killed process whose disk hangs' },
   { seed: 1_000_100_211, found: 'an outage went unreported for a minute after the store had recovered' },
   {
