@@ -48,6 +48,9 @@ interface TasksOptions {
   readonly ready: () => Promise<void>;
 }
 
+/** What the housekeeping of a control plane needs, which belongs to no object. */
+export type RepeatedTasks = Pick<Tasks, 'repeat'>;
+
 export class Tasks {
   readonly #options: TasksOptions;
   readonly #queues: WorkQueue[] = [];
@@ -91,8 +94,11 @@ export class Tasks {
     return (object) => wake(object);
   }
 
-  /** Adds a task without an object, which every control plane runs for all the objects whose leases it holds. */
-  repeat(name: string, interval: Millis, run: () => Promise<void>): void {
+  /**
+   * Adds a task without an object, which every control plane runs, with or without leases. It may be added after the engine
+   * has opened. It ends when the engine closes, or earlier when the returned function is called.
+   */
+  repeat(name: string, interval: Millis, run: () => void | Promise<void>): () => void {
     const { clock } = this.#options;
     const queue = this.#queue(name, async () => {
       const next = clock.now() + interval;
@@ -100,6 +106,7 @@ export class Tasks {
       return Math.min(next, clock.now() + interval);
     });
     queue.addAt('', clock.now() + interval);
+    return () => void queue.close();
   }
 
   gained(isGained: IsGained): void {

@@ -1,7 +1,7 @@
 /** Assembles a control plane from the store, secrets, CA, agent channel, engine and provider. */
 
 import type { Readiness } from '../api/health.ts';
-import { startBackgroundWork } from './composition/background.ts';
+import { startBackgroundWork, startHousekeeping } from './composition/background.ts';
 import { type Core, openCore } from './composition/core.ts';
 import { type Databases, openDatabases } from './composition/databases.ts';
 import type { ControlPlaneOptions, Shutdown } from './composition/options.ts';
@@ -52,7 +52,7 @@ async function compose(options: ControlPlaneOptions, shutdown: Shutdown): Promis
   await engine.open();
   shutdown.resources.defer(() => engine.close());
   const outdated = new OutdatedStatuses(engine, core.clock);
-  shutdown.producers.defer(outdated.observe());
+  startHousekeeping({ ...core, ...databases, pods, outdated });
   await pods.disruptions.open();
   return {
     ...core,

@@ -5,6 +5,7 @@ import type { Log } from '../base/log.ts';
 import type { Agents } from '../channel/agents.ts';
 import type { Informer } from '../engine/informer.ts';
 import type { Store } from '../engine/store.ts';
+import type { RepeatedTasks } from '../engine/tasks.ts';
 import type { MaintenanceService } from '../maintenance/service/index.ts';
 import type { MongoDBProvider } from '../mongodb/effects/mongodb.ts';
 import type { ArchiveEnds } from '../mongodb/effects/protection/backup/archiveEnds.ts';
@@ -53,6 +54,7 @@ export interface ApiDeps {
   readonly storages: Storages;
   /** Owns the work that outlasts the request that began it. */
   readonly work: WorkGroup;
+  readonly tasks: RepeatedTasks;
   readonly releases?: Pick<Releases, 'known' | 'failure'>;
   readonly clock: Clock;
   readonly log: Log;

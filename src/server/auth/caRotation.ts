@@ -5,7 +5,7 @@
  */
 
 import type { CaStatus, SkippedDatabase } from '../../api/certificates.ts';
-import { type Clock, repeat } from '../../base/clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError, refused } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
@@ -15,6 +15,7 @@ import type { Agents } from '../../channel/agents.ts';
 import type { AgentServer } from '../../channel/index.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { ObjectMetadata, Store } from '../../engine/store.ts';
+import type { RepeatedTasks } from '../../engine/tasks.ts';
 import { DATABASE_CAS } from '../../mongodb/effects/core/names.ts';
 import { watchSealed } from '../../mongodb/effects/core/sealedWatch.ts';
 import {
@@ -73,8 +74,11 @@ export class CaRotation {
         changed: (name) => this.#stale.add(name.split('/')[1] ?? ''),
         ready: () => {},
       }),
-      repeat(deps.clock, POLL_INTERVAL, () => this.look()),
     ];
+  }
+
+  addTasks(tasks: RepeatedTasks): void {
+    tasks.repeat('CA rotation', POLL_INTERVAL, () => this.look());
   }
 
   close(): void {

@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts';
 import { type BelayError, usage } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { Millis } from '../../base/units.ts';
+import type { RepeatedTasks } from '../../engine/tasks.ts';
 import { decodeTextOrThrow } from '../../model/input/encoding.ts';
 import { reloadFiles } from '../core/reloadFiles.ts';
 import type { ListenerCertificate } from './listenerCertificate.ts';
@@ -18,7 +19,7 @@ export interface CertificateFiles {
 
 /** Throws `Usage` for an unusable pair. Later, an unusable pair is logged and the previous one stays in use. */
 export async function suppliedCertificate(
-  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  { clock, tasks, log }: { readonly clock: Clock; readonly tasks: RepeatedTasks; readonly log: Log },
   files: CertificateFiles,
 ): Promise<ListenerCertificate> {
   const first = await readPair(files);
@@ -35,7 +36,7 @@ export async function suppliedCertificate(
       log.info('reloaded the API certificate', { file: files.certFile });
     };
     return reloadFiles(
-      { clock, log },
+      { tasks, log },
       'the API keeps its previous certificate',
       () => readPair(files),
       apply,

@@ -1,5 +1,6 @@
 /** Starts the work that runs beside the reconciles of databases: schedules, records, incidents, notifications and metric history. */
 
+import type { OutdatedStatuses } from '../core/outdated.ts';
 import { readBackupsBack } from '../features/backups/readBack.ts';
 import { drillReconciler } from '../features/drills/reconciler.ts';
 import { scheduleDrills } from '../features/drills/schedule.ts';
@@ -9,6 +10,7 @@ import { IncidentRecorder } from '../features/incidents/recorder.ts';
 import { watchUsers } from '../features/lockOut/userWatch.ts';
 import { DatabaseMetrics } from '../features/metrics/databases.ts';
 import { Notifier } from '../features/notifications/notifier.ts';
+import type { Pods } from '../features/pods/pods.ts';
 import { collectIndexUse } from '../features/queries/useCollector.ts';
 import { cleanEarlierRecords } from '../features/recovery/earlierRecords.ts';
 import { watchOriginals } from '../features/recovery/originalWatch.ts';
@@ -50,4 +52,12 @@ export function startBackgroundWork(
   collectIndexUse(deps);
   watchUsers(deps);
   resources.defer(startHistory(core, options.metricHistory !== false));
+}
+
+/** Adds the tasks that keep the control plane's own parts current. They need no lease, so every control plane runs them. */
+export function startHousekeeping(
+  plane: Core & Databases & { readonly pods: Pods; readonly outdated: OutdatedStatuses },
+): void {
+  const { tasks, caRotation, releases, pods, outdated } = plane;
+  for (const part of [caRotation, releases, pods, outdated]) part.addTasks(tasks);
 }

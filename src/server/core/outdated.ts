@@ -1,10 +1,11 @@
 /** Decides which stored statuses this control plane cannot keep current, and what the APIs and the metrics show in their place. */
-import { type Clock, repeat } from '../../base/clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { LEASE_RENEW } from '../../engine/limits.ts';
 import { conditionsOf } from '../../engine/status.ts';
 import type { StoredObject } from '../../engine/store.ts';
+import type { RepeatedTasks } from '../../engine/tasks.ts';
 import { storeFailureText } from '../../model/display/storeFailure.ts';
 import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import { haltedStatus } from './haltedStatus.ts';
@@ -86,9 +87,8 @@ export class OutdatedStatuses {
     this.#clock = clock;
   }
 
-  /** Returns the function that ends the observation. */
-  observe(): () => void {
-    return repeat(this.#clock, LEASE_RENEW, () => this.#update());
+  addTasks(tasks: RepeatedTasks): void {
+    tasks.repeat('outdated statuses', LEASE_RENEW, () => this.#update());
   }
 
   has(object: StoredObject): boolean {

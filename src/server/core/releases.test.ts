@@ -10,6 +10,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { NEUTRAL_CATALOG } from '../../../test/support/catalog.ts';
 import { makeRig } from '../../../test/support/effects/rig.ts';
 import { silentLog } from '../../../test/support/engine/bench.ts';
+import { tasksOn } from '../../../test/support/server/repeatedTasks.ts';
 import { DAY, HOUR, MIB, MINUTE, SECOND } from '../../base/units.ts';
 import type { AgentChange } from '../../channel/agents.ts';
 import { SHIPPED_CATALOG } from '../../model/mongodb/advisories.ts';
@@ -47,6 +48,7 @@ function setUp() {
     });
     onTestFinished(() => releases.close());
     await releases.open();
+    releases.addTasks(tasksOn(clock));
     return releases;
   };
   const report = (facts: object): void => {

@@ -2,12 +2,13 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Clock, repeat } from '../../base/clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Store } from '../../engine/store.ts';
+import type { RepeatedTasks } from '../../engine/tasks.ts';
 import { isClockBehind, parseCatalog, SHIPPED_CATALOG } from '../../model/mongodb/advisories.ts';
 import type { BuildCatalog } from '../../model/mongodb/buildCatalog.ts';
 import { findBuild, resolveVersion } from '../../model/mongodb/catalog.ts';
@@ -57,13 +58,13 @@ export class Releases implements KnownReleases {
   failure: string | null = null;
   readonly #options: Options;
   readonly #abort = new AbortController();
-  readonly #stops: (() => void)[] = [];
   /** The versions on offer whose time is not in `known` yet. */
   readonly #unrecorded = new Set<string>();
   /** By connected host, the releases that it was told to expect. */
   readonly #told = new Map<string, readonly string[]>();
   #expected = expectedReleases(SHIPPED_CATALOG);
   #text: string | null = null;
+  #unsubscribe = (): void => {};
   #recording: Promise<void> = Promise.resolve();
 
   constructor(options: Options) {
@@ -72,25 +73,27 @@ export class Releases implements KnownReleases {
 
   /** Resolves after the first attempt to read the catalog, so that no status is computed from an earlier one. Never rejects. */
   async open(): Promise<void> {
-    const { agents, clock, location } = this.#options;
+    const { agents, location } = this.#options;
     if (location !== undefined) {
       await this.#read(location);
       if (this.failure !== null) await this.#useCopy(location);
-      if (!isInline(location)) this.#follow(location);
     }
-    this.#stops.push(
-      agents.onChange(({ kind, host }) => kind === 'host' && this.#hostChanged(host)),
-      repeat(clock, INTERVAL, () => this.#record()),
-    );
+    this.#unsubscribe = agents.onChange(({ kind, host }) => kind === 'host' && this.#hostChanged(host));
+  }
+
+  addTasks(tasks: RepeatedTasks): void {
+    const { location } = this.#options;
+    if (location !== undefined && !isInline(location)) this.#follow(tasks, location);
+    tasks.repeat('versions on offer', INTERVAL, () => this.#record());
   }
 
   async close(): Promise<void> {
     this.#abort.abort();
-    for (const stop of this.#stops.splice(0)) stop();
+    this.#unsubscribe();
     await this.#recording;
   }
 
-  #follow(location: string): void {
+  #follow(tasks: RepeatedTasks, location: string): void {
     const [interval, retry] = isWebUrl(location) ? [URL_INTERVAL, URL_RETRY] : [INTERVAL, INTERVAL];
     let sinceRead = 0;
     const readIfDue = async (): Promise<void> => {
@@ -99,7 +102,7 @@ export class Releases implements KnownReleases {
       sinceRead = 0;
       await this.#read(location);
     };
-    this.#stops.push(repeat(this.#options.clock, retry, readIfDue));
+    tasks.repeat('catalog', retry, readIfDue);
   }
 
   async #read(location: string): Promise<void> {

@@ -1,20 +1,31 @@
 import { once } from 'node:events';
-import { describe, expect, test } from 'vitest';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { scratch } from '../../../test/support/agent/scratch.ts';
 import { makeTaskRig, type TaskRig } from '../../../test/support/server/tasks.ts';
 import { pause } from '../../base/clock.ts';
 import { GIB, HOUR, MINUTE, SECOND } from '../../base/units.ts';
-import type { MemberRef } from '../../channel/agents.ts';
+import type { AgentChange, MemberRef } from '../../channel/agents.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { NewObject, ObjectKey, StoredObject } from '../../engine/store.ts';
+import { EMPTY_CATALOG } from '../../model/mongodb/buildCatalog.ts';
 import { signsOf } from '../../mongodb/plan/protection/recovery/taskResults.ts';
 import { storageLocation } from '../../protocol/storage.ts';
 import type { StorageCommand } from '../../protocol/storageCommands.ts';
+import { CaRotation } from '../auth/caRotation.ts';
+import type { Core } from '../composition/core.ts';
+import { OutdatedStatuses } from '../core/outdated.ts';
+import { Releases } from '../core/releases.ts';
+import { reloadFiles } from '../core/reloadFiles.ts';
 import { readBackupsBack } from '../features/backups/readBack.ts';
 import { scheduleDrills } from '../features/drills/schedule.ts';
 import { watchDisks } from '../features/history/diskWatch.ts';
 import { watchUsers } from '../features/lockOut/userWatch.ts';
+import { Pods } from '../features/pods/pods.ts';
+import { PROJECT_LABEL } from '../features/projects/projects.ts';
 import { collectIndexUse } from '../features/queries/useCollector.ts';
 import { cleanEarlierRecords } from '../features/recovery/earlierRecords.ts';
 import { watchOriginals } from '../features/recovery/originalWatch.ts';
@@ -252,6 +263,158 @@ describe.each(CASES)('the task $task', (each) => {
       rig.conditions.set('db0', 'healthy');
       const isClearedWhenIdle = () => plane.engine.tasks.idle().then(isCleared);
       expect(await rig.reaches(isClearedWhenIdle), 'the alert ends with its cause').toBe(true);
+    },
+  );
+});
+
+/** A task without an object, which needs no lease. */
+interface Housekeeping {
+  readonly task: string;
+  /** Adds the task with work to do, and returns whether that is done. The task's reads call `read`, which may throw. */
+  add(core: Core, read: () => void): Promise<() => boolean | Promise<boolean>>;
+}
+
+async function openReleases(core: Core, options: object): Promise<Releases> {
+  const releases = new Releases({ ...core, dataDir: '', location: undefined, changed() {}, ...options });
+  await releases.open();
+  releases.addTasks(core.tasks);
+  return releases;
+}
+
+const HOUSEKEEPING: readonly Housekeeping[] = [
+  {
+    task: 'CA rotation',
+    add: async (core, read) => {
+      let isRenewed = false;
+      const identity = { issuer: 'another CA', trust: [], notAfter: core.clock.now() + HOUR };
+      const rotation = new CaRotation({
+        ...core,
+        ca: { authority: core.ca.authority, onChange: () => () => {}, refresh: async () => read() },
+        databaseCas: { rotating: () => [] },
+        agents: {
+          hosts: () => [{ connected: true, facts: { name: 'db1', identity } }],
+          renewIdentity: async () => {
+            isRenewed = true;
+          },
+        },
+      } as never);
+      onTestFinished(() => rotation.close());
+      rotation.addTasks(core.tasks);
+      return () => isRenewed;
+    },
+  },
+  {
+    task: 'catalog',
+    add: async (core, read) => {
+      const { path, remove } = scratch();
+      onTestFinished(remove);
+      const location = join(path, 'catalog.json');
+      const releases = await openReleases(core, { dataDir: path, location });
+      return () => {
+        try {
+          read();
+          writeFileSync(location, JSON.stringify({ ...EMPTY_CATALOG, date: '2026-01-02' }));
+        } catch {
+          // The task's reads fail as long as the file is missing.
+        }
+        return releases.known.catalog.date === '2026-01-02';
+      };
+    },
+  },
+  {
+    task: 'versions on offer',
+    add: async (core, read) => {
+      const facts = { name: 'db1', executables: { mongod: ['8.0.4'] } };
+      const agents = {
+        host: () => ({ connected: true, facts }),
+        onChange: (listener: (change: AgentChange) => void) => listener({ kind: 'host', host: 'db1' }),
+        expectReleases: async () => {},
+      };
+      const getSetting = async () => {
+        read();
+        return '1';
+      };
+      // Versions are not recorded while the clock is behind the catalog.
+      const clock = { now: () => Date.UTC(2100, 0) };
+      const releases = await openReleases(core, { agents, clock, store: { getSetting } });
+      return () => releases.known.firstSeen['8.0.4'] === 1;
+    },
+  },
+  {
+    task: 'Hosts of pods',
+    add: async (core, read) => {
+      const key = { kind: 'Host', namespace: 'default', name: 'gone' };
+      const host = () => {
+        read();
+        return null;
+      };
+      const pods = new Pods({
+        ...core,
+        agents: Object.assign(Object.create(core.agents), { host }),
+      } as never);
+      onTestFinished(() => pods.close());
+      pods.addTasks(core.tasks);
+      if ((await core.store.get(key)) === null)
+        await core.store.create({ ...key, labels: { [PROJECT_LABEL]: 'project' }, spec: {} });
+      return async () => (await core.store.get(key)) === null;
+    },
+  },
+  {
+    task: 'outdated statuses',
+    add: async ({ informer, clock, tasks }, read) => {
+      const engine = {
+        informer,
+        leases: { renewals: 0 },
+        get failing() {
+          read();
+          return new Map();
+        },
+      };
+      const outdated = new OutdatedStatuses(engine as never, clock);
+      outdated.addTasks(tasks);
+      return () => outdated.objects('MongoDB').length > 0;
+    },
+  },
+  {
+    task: 'files',
+    add: async (core, read) => {
+      const applied: unknown[] = [];
+      reloadFiles(
+        core,
+        'the previous content stays in use',
+        async () => read(),
+        (content) => void applied.push(content),
+      );
+      return () => applied.length > 0;
+    },
+  },
+];
+
+describe.each(HOUSEKEEPING)('the task $task', ({ add }) => {
+  test.each(['a restart', 'a lost lease', 'a failed read'] as const)(
+    'does its work after %s, and ends with the engine',
+    async (event) => {
+      const rig = await makeTaskRig(['db0']);
+      let [isFailing, reads] = [true, 0];
+      const read = (): void => {
+        reads++;
+        if (isFailing) throw new Error('the read has failed');
+      };
+      let added!: ReturnType<Housekeeping['add']>;
+      const start = () =>
+        rig.start((core: Core) => {
+          added = add(core, read);
+        });
+      let plane = await start();
+      expect(await rig.reaches(await added, 5 * MINUTE), 'the work is done without a read').toBe(false);
+      if (event === 'a lost lease') plane.isolate();
+      if (event === 'a restart') plane = await plane.close().then(start);
+      isFailing = false;
+      expect(await rig.reaches(await added), 'the work is done').toBe(true);
+      await plane.close();
+      const readsAtClose = reads;
+      await rig.clock.advance(5 * MINUTE);
+      expect(reads).toBe(readsAtClose);
     },
   );
 });

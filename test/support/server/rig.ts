@@ -95,12 +95,14 @@ export async function makeApi(
     log,
   });
   const outdated = new OutdatedStatuses(control.engine, rig.clock);
-  outdated.observe();
+  const { tasks } = control.engine;
+  for (const part of [pods, outdated]) part.addTasks(tasks);
   const base: ServerDeps = {
     pods,
     ...currentObjects(rig.store, objects, control.provider.archiveEnds, outdated),
     storages: control.provider.storages,
     work: new WorkGroup(log),
+    tasks,
     secrets: control.secrets,
     releases: rig.releases,
     masterKey: masterKeyFrom(new Uint8Array(32)),

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ManualClock } from '../../../../test/support/engine/clock.ts';
 import { PodSite } from '../../../../test/support/pods.ts';
+import { tasksOn } from '../../../../test/support/server/repeatedTasks.ts';
 import { MINUTE } from '../../../base/units.ts';
 import { podHostName } from '../../../channel/dedicatedHosts.ts';
 import { validate } from '../../../model/index.ts';
@@ -65,6 +66,7 @@ test('S8 a pod reaches only the backup storages of its own database', async () =
 test('B2.10 the Host of an unlisted pod is deleted once the pod is gone', async () => {
   const clock = new ManualClock();
   const pods = new Pods({ ...plane(), informer: plane().engine.informer, clock });
+  pods.addTasks(tasksOn(clock));
   const [gone, running] = [await connectedPod('gone'), await connectedPod('running')];
   await gone.pod.stop();
   await expect.poll(() => clock.advance(MINUTE).then(() => pods.agentsOf(gone.project))).toEqual([]);

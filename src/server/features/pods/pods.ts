@@ -2,13 +2,13 @@
 
 import type { z } from 'zod';
 import type { registrationRequest } from '../../../api/pods.ts';
-import { repeat } from '../../../base/clock.ts';
 import { BelayError, ignoring } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { podHostName } from '../../../channel/dedicatedHosts.ts';
 import type { Registration } from '../../../channel/registration.ts';
 import { type Informer, keyOf } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
+import type { RepeatedTasks } from '../../../engine/tasks.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import { podHosts } from '../../../platforms/kubernetes/platform.ts';
 import type { CertificateAuthority } from '../../../security/types.ts';
@@ -43,14 +43,16 @@ export class Pods {
   readonly #deps: Deps;
   readonly #index: PodIndex;
   #absent: ReadonlySet<StoredObject> = new Set();
-  readonly #cancelSweep: () => void;
 
   /** Call before the informer opens. */
   constructor(deps: Deps) {
     this.#deps = deps;
     this.#index = new PodIndex(deps.informer);
     this.disruptions = new Disruptions(deps, this.#index);
-    this.#cancelSweep = repeat(deps.clock, SWEEP_INTERVAL, () => this.#sweep());
+  }
+
+  addTasks(tasks: RepeatedTasks): void {
+    tasks.repeat('Hosts of pods', SWEEP_INTERVAL, () => this.#sweep());
   }
 
   /** Registering again revokes the earlier certificate of that hostname. Null for a wrong project or key. */
@@ -98,7 +100,6 @@ export class Pods {
   }
 
   close(): void {
-    this.#cancelSweep();
     this.disruptions.close();
   }
 
