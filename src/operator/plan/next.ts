@@ -251,12 +251,6 @@ function outcomeOf(database: Database, plan: Omit<Plan, 'outcome'>, observed: Ob
       ? failed(goal.belay.reason || 'Blocked', message)
       : pending('GoalStateNotReached', message);
   }
-  // A control plane of an earlier release reports the goal as reached after `belay suspend`.
-  if (goal.belay?.phase === 'Suspended')
-    return failed(
-      'SuspendedOutsideConfig',
-      'the database is suspended, although spec.suspend is not set; set it, then remove it',
-    );
   if (hold !== undefined) return pending('RollingUpdate', `The rollout waits: ${hold.message}`);
   if (waiting !== undefined) return waiting;
   const unlisted = database.groups.find(({ name, size }) => podsFor(name, hostnamesOf(config)) !== size);

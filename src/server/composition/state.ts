@@ -18,6 +18,7 @@ import { steadyClock } from '../core/steadyClock.ts';
 import { markStoragesForReview } from '../features/recovery/approvals.ts';
 import { applyLocalCopy } from '../features/revocations/localCopy.ts';
 import { checkAgents } from '../features/upgrade/gate.ts';
+import { refuseUnfinishedWork } from '../features/upgrade/unfinishedWork.ts';
 import type { ControlPlaneOptions, Shutdown } from './options.ts';
 
 export interface StoredState {
@@ -61,13 +62,17 @@ async function openUpgradedStore(
   clock: StoreClock,
 ): Promise<Store & MetricStore> {
   const found = await openStore(options.storeUrl, { clock, migrate: false });
-  if (!found.isOutdated) return found;
   try {
-    refuseIfInUse(options.dataDir);
+    if (found.isOutdated) refuseIfInUse(options.dataDir);
+    // This comes before the agents' check, whose remedy is to upgrade agents, which the old control plane would then refuse.
+    await refuseUnfinishedWork(found);
+    if (!found.isOutdated) return found;
     await checkAgents(found, clock, options);
-  } finally {
+  } catch (refusal) {
     await found.close();
+    throw refusal;
   }
+  await found.close();
   return openStore(options.storeUrl, { clock });
 }
 

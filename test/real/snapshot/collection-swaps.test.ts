@@ -443,7 +443,7 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     expect((await visibleNames('tenant')).filter(isOwn)).toEqual([]);
   });
 
-  test('a swap that 0.6.0 has left with a free name is finished, and its undo keeps a refused write', async () => {
+  test('a swap that 0.6.0 has left with a free name is not continued, and its undo returns both collections', async () => {
     await fill();
     const driver = await releasedModule<typeof import('mongodb')>('0.6.0', 'node_modules/mongodb');
     const { restoreCollections } = await releasedModule<Job['code']>(
@@ -460,20 +460,15 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     await expect(released.run()).rejects.toThrow('killed');
     vi.restoreAllMocks();
     await expect(checkAsTarget('tenant.b')).rejects.toThrow('was swapping collections of tenant');
-    await tenant.collection('b').insertOne({ _id: 1 as never });
     const job = replacement('old', ['tenant.a', 'tenant.b']);
-    await job.run();
-    expect([job.warnings, (await marks()).length]).toEqual([[expect.stringContaining('did not fit')], 1]);
-    await checkAsTarget('tenant.b');
+    await expect(job.run()).rejects.toThrow('Belay 0.6.0 began this swap');
+    await job.cancel();
+    expect(await undo('drop', 'old', 'drop').run()).toContain('its swap is unfinished');
     await expect(undo('narrow', 'old', 'undo', { from: ['tenant.a'] }).run()).rejects.toThrow(
       'was not selected',
     );
 
-    const back = undo('undo', 'old', 'undo', { from: ['tenant.a', 'tenant.b'] });
-    await back.run();
-    await undo('drop', 'old', 'drop').run();
-    const [, kept = ''] = /are in tenant\.(\S+),/.exec(back.warnings.join()) ?? [];
-    expect(await tenant.collection(kept).find().toArray()).toEqual([{ _id: 1 }]);
+    await undo('undo', 'old', 'undo', { from: ['tenant.a', 'tenant.b'] }).run();
     expect([await tenant.collection('a').indexExists('name_1__id_-1'), (await marks()).length]).toEqual([
       true,
       3,

@@ -235,22 +235,3 @@ test('a restore of a cluster that has lost a shard promises no undo', async () =
   expect(status?.message).toContain('healthy shards lose their later writes too; it cannot be undone');
   expect(status).not.toHaveProperty('undoUntil');
 });
-
-test('a restore that Belay 0.2.0 began continues in place', async () => {
-  const run = await new RestoreRun(11).setUp();
-  run.pbm.storageDown = true;
-  await run.restore();
-  await run.until(() => run.steps.includes('verifyBackup'));
-  await replaceState(run, (state) => {
-    const released =
-      'uid name source time namespaces startedAt stage completed waitingSince job exclusive touched'.split(
-        ' ',
-      );
-    const fields = Object.entries(state.restore?.active ?? {}).filter(([key]) => released.includes(key));
-    return { ...state, restore: { active: Object.fromEntries(fields) } };
-  });
-  run.pbm.storageDown = false;
-  await run.finish();
-  expect(run.pbm).toMatchObject({ violations: [], live: { data: 'restored', writesBlocked: false } });
-  expect([run.status?.phase, run.setAside]).toEqual(['Ready', 0]);
-});

@@ -14,6 +14,7 @@ import { openControlPlane } from '../../controlplane.ts';
 import { systemClock } from '../../core/clock.ts';
 import { checkAgents } from './gate.ts';
 import { oldAgentsError } from './oldAgents.ts';
+import { refuseUnfinishedWork } from './unfinishedWork.ts';
 
 /** Its timers fire a hundred times sooner. */
 const hurried: Clock = {
@@ -21,8 +22,8 @@ const hurried: Clock = {
   at: (time, call) => systemClock.at(Date.now() + (time - Date.now()) / 100, call),
 };
 
-/** A stopped installation of schema 6 that the hosts have joined. */
-async function earlierInstallation(hosts: readonly string[], lost: readonly string[] = []) {
+/** A stopped installation, by default of schema 6, that the hosts have joined. */
+async function earlierInstallation(hosts: readonly string[], lost: readonly string[] = [], schema = 6) {
   const directory = scratch();
   onTestFinished(() => directory.remove());
   const storeUrl = join(directory.path, 'belay.db');
@@ -41,12 +42,20 @@ async function earlierInstallation(hosts: readonly string[], lost: readonly stri
   await plane.close();
   const file = new SqliteDatabase(storeUrl);
   onTestFinished(() => void file.close());
-  file.exec('update belay_schema set version = 6; alter table objects drop column results');
-  file.exec('alter table audit drop column regarding');
+  if (schema === 6) {
+    file.exec('update belay_schema set version = 6; alter table objects drop column results');
+    file.exec('alter table audit drop column regarding');
+  }
   return {
     options: { ...common, agentListen: { host: '127.0.0.1', port: Number(new URL(url).port) } },
     schema: (): unknown => file.prepare('select version from belay_schema').pluck().get(),
     content: (): string => file.serialize().toString('base64'),
+    /** Stores the database `orders` with this state. */
+    setState(state: object): void {
+      file.exec(`insert or ignore into objects (kind, namespace, name, uid, generation, version, labels, annotations, finalizers, created_at, spec, status)
+        values ('MongoDB', 'default', 'orders', 'u', 1, 1, '{}', '{}', '[]', '2026-01-01T00:00:00Z', '{}', 'null')`);
+      file.prepare("replace into states (uid, version, value) values ('u', 1, ?)").run(JSON.stringify(state));
+    },
     startAgent(name: string, agentVersion: string) {
       const agent = connectAgent({
         urls: [url],
@@ -105,6 +114,47 @@ test('a wrong master key leaves the store to the previous release', async () => 
   const masterKey = parseMasterKey(generateMasterKeyText().reveal());
   await expect(openControlPlane({ ...options, masterKey })).rejects.toMatchObject({ code: 'MasterKeyWrong' });
   expect(schema()).toBe(6);
+});
+
+const RESTORE_OF_0_2 = { uid: 'r', name: 'back', stage: 'restoreData', touched: true };
+const RESTORE = { ...RESTORE_OF_0_2, switches: true, keeps: 'directories', blocked: false };
+const SWAP = { collectionRestore: { active: { uid: 'r', swapping: true }, ended: [] } };
+
+test.each([
+  ['a restore of 0.2.0', 6, { restore: { active: RESTORE_OF_0_2 } }, 'Restore back'],
+  [
+    'one that 0.8.0 has continued',
+    7,
+    { restore: { active: { ...RESTORE_OF_0_2, blocked: true } } },
+    'Restore back',
+  ],
+  ['a swap', 6, SWAP, 'a restore of collections'],
+])(
+  '%s stops the upgrade of schema %i before the agents are asked',
+  async (_, version, state, work) => {
+    const { options, content, setState } = await earlierInstallation(['silent'], [], version);
+    setState(state);
+    const before = content();
+    await expect(openControlPlane(options)).rejects.toMatchObject({
+      code: 'UnfinishedWork',
+      message: expect.stringContaining(`default/orders (${work}).`),
+      fix: expect.stringContaining('start that release again'),
+    });
+    expect(content() === before).toBe(true);
+  },
+  30_000,
+);
+
+test.each([
+  ['a later restore', 6, { restore: { active: RESTORE } }],
+  ['a restore of 0.2.0 that has ended', 6, { restore: { ended: [RESTORE_OF_0_2] } }],
+  ['a swap', 7, SWAP],
+])('%s does not stop the start on schema %i', async (_, version, state) => {
+  const { options, setState } = await earlierInstallation([], [], version);
+  setState(state);
+  const store = await openStore(options.storeUrl, { clock: systemClock, migrate: false });
+  onTestFinished(() => store.close());
+  await expect(refuseUnfinishedWork(store)).resolves.toBeUndefined();
 });
 
 test('the refusal has the remedy of each platform with an old agent, and fits a termination message', () => {

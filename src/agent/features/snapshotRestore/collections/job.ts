@@ -4,8 +4,6 @@ import { rm } from 'node:fs/promises';
 import type { MongoClient } from 'mongodb';
 import { succeeds } from '../../../../base/attempt.ts';
 import { formatList } from '../../../../base/units.ts';
-import { BUCKETS } from '../../../../collections/collectionKind.ts';
-import { splitNamespace } from '../../../../collections/namespace.ts';
 import { NO_OMISSIONS } from '../../../../model/display/omissions.ts';
 import {
   collectionOf,
@@ -24,7 +22,7 @@ import { recoveryKey } from '../../../jobs/store.ts';
 import { withNamespaces } from '../namespaces.ts';
 import { CopyGuard, committedPace } from './guard.ts';
 import { type Attempt, earlierAttempts, type Head, Journal, jobOf, type Result } from './journal.ts';
-import { creationFailure, drop, find, type Live, permanentFailure, retried } from './live.ts';
+import { creationFailure, type Live, permanentFailure, retried } from './live.ts';
 import { refuseMidSwap } from './midSwap.ts';
 import { type Differences, OmissionTracker } from './omissions.ts';
 import { publish } from './publish.ts';
@@ -43,7 +41,7 @@ import { firstNotes, Staging } from './staging.ts';
 
 /** Survives a restart of the agent. */
 export interface CopyRecord {
-  /** `db.belay.restoring.JOB`, which begins the names of all attempts. Agents before 0.5.0 gave their copy this name. */
+  /** `db.belay.restoring.JOB`, which begins the names of all attempts. */
   readonly temporary: string;
   readonly attempt?: Attempt;
   /** Recorded when the attempt has given out its names, before its journal is dropped. */
@@ -85,7 +83,8 @@ interface Run extends CopyTarget {
 
 /**
  * Drops the copies of an attempt or, if it is committed, gives them their names. The swap of another job is never continued:
- * a full restore or a clone can bring back its journal long after the job has ended.
+ * a full restore or a clone can bring back its journal long after the job has ended. Neither is a swap of 0.6.0, whose journal
+ * is not in `admin`. The journal of such a swap stays, so that an undo can return the collections that it has replaced.
  */
 async function settle(
   client: MongoClient,
@@ -97,16 +96,10 @@ async function settle(
   const committed = await journal.abandon({ untilSwap: !keepCommitted });
   if (committed !== null) {
     if (keepCommitted) return;
-    if (!committed.swaps || attempt.replaces)
+    if (!committed.swaps || (attempt.replaces && attempt.isInAdmin))
       await publish({ client, journal, checksDocuments: attempt.isInAdmin === true, advance });
   }
   await journal.remove(advance);
-}
-
-async function dropReleasedCopy(client: MongoClient, { temporary }: CopyRecord): Promise<void> {
-  const [db, name] = splitNamespace(temporary);
-  for (const each of [name, BUCKETS + name])
-    if ((await find(client.db(db), each)) !== null) await drop(client.db(db), each);
 }
 
 /**
@@ -115,9 +108,9 @@ async function dropReleasedCopy(client: MongoClient, { temporary }: CopyRecord):
  */
 export function endAttempt(live: Live, record: CopyRecord, { keepCommitted = false } = {}): Promise<boolean> {
   const { attempt, outcome } = record;
+  if (attempt === undefined) return Promise.resolve(true);
   const end = async (client: MongoClient): Promise<void> => {
-    if (attempt === undefined) await dropReleasedCopy(client, record);
-    else if (outcome !== undefined) await new Journal(client, attempt).remove(() => {});
+    if (outcome !== undefined) await new Journal(client, attempt).remove(() => {});
     else await settle(client, attempt, () => {}, keepCommitted);
   };
   return succeeds(live(AbortSignal.timeout(CLEANUP_TIMEOUT), end));
@@ -146,7 +139,6 @@ async function resumeOrBegin(run: Run, client: MongoClient): Promise<boolean> {
     save({ ...record(), attempt: committed });
     return true;
   }
-  await dropReleasedCopy(client, record());
   const knownNames = names.from
     .filter((name) => !isWholeDatabase(name))
     .map((name) => newNameOf(names, name));

@@ -72,15 +72,18 @@ export async function publish({
   ...shared
 }: Publishing): Promise<void> {
   const { journal } = shared;
+  const swaps = journal.attempt.replaces !== undefined;
+  if (swaps && !journal.attempt.isInAdmin)
+    throw permanentFailure(
+      'Belay 0.6.0 began this swap, and this release cannot finish it; undo this restore to get the replaced collections back, then restore again',
+    );
   const { done = 0, isExchanged, swapUntil } = await journal.claim();
-  const { replaces, isInAdmin } = journal.attempt;
-  const swaps = replaces !== undefined;
   const taskOf = (step: Step, index: number, steps: readonly Step[]): Task => {
     const [database, name] = splitNamespace(step.to);
     const swapping = (): void => show?.(index, steps.length);
     return { ...shared, index, step, db: client.db(database), name, swaps, pace, waiting, swapping };
   };
-  if (isInAdmin && !isExchanged) await exchange((await journal.steps()).map(taskOf));
+  if (swaps && !isExchanged) await exchange((await journal.steps()).map(taskOf));
   const tasks = (await journal.steps()).map(taskOf).slice(done);
   // A new view could otherwise form a cycle with an old one, or have another collation than the old one that it reads.
   for (const task of tasks.filter(({ step }) => swaps && step.action === 'createView')) {
@@ -92,6 +95,6 @@ export async function publish({
     task.advance();
     await journal.finishStep(task.index, await runStep(task));
   }
-  if (isInAdmin && swapUntil === undefined)
+  if (swaps && swapUntil === undefined)
     await journal.record({ swapUntil: formatPosition((await markOplog(client)) + 1n) });
 }

@@ -1,5 +1,5 @@
 /**
- * Swaps what no single rename can replace: time series, views, and a name that changes its kind. It also finishes the swaps of 0.6.0.
+ * Swaps what no single rename can replace: time series, views, and a name that changes its kind.
  * The name can be unused for a moment. An application's insert then creates a new collection, whose documents are carried over.
  */
 import { type Document, UUID } from 'mongodb';
@@ -168,7 +168,7 @@ export async function swap(task: Task): Promise<void> {
     if (sharding && hasSameKey(step.definition, { ...undo.definition, sharding }))
       await setZones(db, name, await zonesOf(db, undo.copy));
   }
-  if (task.journal.attempt.isInAdmin) await recordChecksum(task, undo);
+  await recordChecksum(task, undo);
 }
 
 /** What the user should know about a finished step. */

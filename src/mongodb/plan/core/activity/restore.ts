@@ -49,8 +49,7 @@ export const awaitsSafetyBackup = ({ restore }: State): boolean =>
 
 /** The replica set configurations may not be those that the state describes. */
 export const isSwitchingData = ({ restore }: State): boolean =>
-  restore?.reopening !== undefined ||
-  (restore?.active?.exclusive === true && restore.active.switches === true);
+  restore?.reopening !== undefined || (restore?.active?.exclusive === true && restore.active.switches);
 
 /** No backups are taken or pruned while the data is incomplete, as during a migration: they would displace the good ones. */
 export function restoreStopsBackups(state: State): boolean {

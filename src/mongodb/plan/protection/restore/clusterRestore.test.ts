@@ -190,7 +190,15 @@ test.each([true, false])(
     if (!enabled) f.observed = { members: withBalancerOff(f.scene().observed.members) };
     f.add('running', 'Waiting');
     f.perform();
-    const request = { uid: 'r', name: 'back', source: SOURCE, time: null, namespaces: [] };
+    const request = {
+      uid: 'r',
+      name: 'back',
+      source: SOURCE,
+      time: null,
+      namespaces: [],
+      switches: true,
+      keeps: 'directories',
+    } as const;
     const checking = withRestore(f.state, { active: newRestore(request, f.now) });
     const step = { kind: 'verifyBackup', restore: 'r', target: 'events', via: 'events-mongos-0' } as const;
     const result = { restore: { balancer: { enabled: false } } };
@@ -201,7 +209,15 @@ test.each([true, false])(
 
 test('a report from before a restore started the balancer is not taken for its setting', () => {
   const f = new BackupFixture({}, sharded);
-  const request = { uid: 'r', name: 'back', source: SOURCE, time: null, namespaces: [] };
+  const request = {
+    uid: 'r',
+    name: 'back',
+    source: SOURCE,
+    time: null,
+    namespaces: [],
+    switches: true,
+    keeps: 'directories',
+  } as const;
   const balancer = { enabled: true, autoMerge: false };
   const outcome = { state: 'Succeeded', message: 'restored', at: f.now } as const;
   f.observed = { members: withBalancerOff(f.scene().observed.members), restores: [request] };

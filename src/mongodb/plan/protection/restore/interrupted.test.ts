@@ -30,7 +30,19 @@ const PREPARED: DataFacts = { ...EMPTY, directory: EPOCH + 1 };
 const DATA_SOURCE = { backup: 'nightly' };
 
 const active = (change: Partial<AcceptedRestore>): RestoreState => ({
-  active: newRestore({ uid: 'r', name: 'back', source: SNAPSHOT, time: null, namespaces: [], ...change }, 0),
+  active: newRestore(
+    {
+      uid: 'r',
+      name: 'back',
+      source: SNAPSHOT,
+      time: null,
+      namespaces: [],
+      switches: false,
+      keeps: 'nothing',
+      ...change,
+    },
+    0,
+  ),
 });
 const load = (state: BackupJobReport['state']): BackupJobReport => ({
   id: 'restoreData-r',

@@ -77,12 +77,6 @@ export const hasCompleteData: Condition = ({ outcome }) =>
 export const isFullLogical = ({ source, namespaces }: ActiveRestore): boolean =>
   source?.physical === false && namespaces.length === 0;
 
-/** A restore that Belay 0.2.0 began has no `blocked`. */
-const hasBlockedWrites: Condition = (restore, input) =>
-  restore.blocked ??
-  (restore.touched &&
-    (restore.namespaces.length > 0 || (isFullLogical(restore) && isReplicaSet(restore, input))));
-
 export const SAFETY_BACKUP = when(
   ({ keeps, failure }) => keeps === 'backup' && failure === undefined,
   'freezeWrites',
@@ -104,7 +98,7 @@ export const CHECK_RESULT = when(wantsCheck, 'checkResult');
 export const SETTINGS_AND_CHECK: Stages = ['restoreSettings', ...CHECK_RESULT];
 
 export const UNBLOCK_WRITES = when(
-  (restore, input) => hasBlockedWrites(restore, input) && !isDamaged(restore, input),
+  (restore, input) => restore.blocked && !isDamaged(restore, input),
   'unblockWrites',
 );
 

@@ -11,7 +11,15 @@ import { status } from '../../status/status.ts';
 import { restoreObstacle } from './queue.ts';
 import { newRestore, withRestore } from './state.ts';
 
-const REQUEST = { uid: 'r', name: 'back', source: null, time: null, namespaces: [], switches: true };
+const REQUEST = {
+  uid: 'r',
+  name: 'back',
+  source: null,
+  time: null,
+  namespaces: [],
+  switches: true,
+  keeps: 'directories',
+} as const;
 
 test('a restore succeeds with a warning if the default concerns cannot be set', () => {
   const f = new BackupFixture();

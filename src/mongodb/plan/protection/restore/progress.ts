@@ -39,7 +39,6 @@ import {
   finish,
   withDataProven,
   withHold,
-  withHoldUpdated,
   withRoutersStarted,
 } from './outcome.ts';
 import { DELETED, endBackupForRestore, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
@@ -327,14 +326,9 @@ function nextStage(
   restore: ActiveRestore,
   remaining: readonly PlannedStage[] = remainingStages(restore),
 ): State {
-  const { now } = input;
+  const { now, state: before } = input;
   const { outcome } = restore;
-  // Belay 0.2.0 recorded a success before it ended the hold.
-  const before =
-    outcome?.state === 'Succeeded' && restore.keeps === undefined
-      ? withHoldUpdated(input.state, restore)
-      : input.state;
-  const next = remaining.find(({ needed }) => needed(restore, { ...input, state: before }));
+  const next = remaining.find(({ needed }) => needed(restore, input));
   if (outcome === undefined && (next === undefined || next.section === 'cleanup')) {
     const notes = [...resultNotes(input, restore), unprotectedWarning(input, restore)];
     const noted = notes.reduce(withWarning, restore);

@@ -167,7 +167,7 @@ export function waitReason(input: PlannerInput, request: RestoreRequest): string
 }
 
 /** Whether the restore keeps the current data for an undo, or the archive has it without the running snapshot. */
-const losesNoData = (input: PlannerInput, { keeps = 'nothing' }: AcceptedRestore): boolean =>
+const losesNoData = (input: PlannerInput, { keeps }: AcceptedRestore): boolean =>
   keeps !== 'nothing' ||
   (isContinuous(input) && restorableRanges(input).some(({ endReason }) => endReason === undefined));
 

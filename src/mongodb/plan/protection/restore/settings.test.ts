@@ -236,7 +236,9 @@ test.each([
     source: { ...sourceWith(), physical },
     time: null,
     namespaces: [],
-  };
+    switches: false,
+    keeps: 'nothing',
+  } as const;
   const job = { member: 'orders-0', serviceId: scene.state.members[0]!.serviceId!, accepted: true };
   const state = withRestore(scene.state, {
     active: { ...newRestore(request, scene.now), stage: 'attachStorage', job },

@@ -6,7 +6,16 @@ import { finish } from './outcome.ts';
 import { newRestore, withExpiry, withRestore } from './state.ts';
 import { planTtlExpiry, trackExpiry, withDefaultPause } from './ttlExpiry.ts';
 
-const REQUEST = { uid: 'r', name: 'back', source: null, time: null, namespaces: [], pauseExpiry: true };
+const REQUEST = {
+  uid: 'r',
+  name: 'back',
+  source: null,
+  time: null,
+  namespaces: [],
+  switches: true,
+  keeps: 'directories',
+  pauseExpiry: true,
+} as const;
 
 function inputWith(facts: Partial<MemberFacts>) {
   const input = new BackupFixture().scene();

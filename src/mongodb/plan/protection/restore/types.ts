@@ -122,11 +122,11 @@ export interface RestoreRequest {
   readonly startWithinMillis?: Millis;
 }
 
-/** How a restore replaces the data, and keeps the previous data. All fields are absent in a restore that Belay 0.2.0 began, which runs in place and keeps nothing. */
+/** How a restore replaces the data, and keeps the previous data. */
 export interface RestoreStrategy {
   /** The members switch to other data directories. */
-  readonly switches?: boolean;
-  readonly keeps?: 'directories' | 'backup' | 'nothing';
+  readonly switches: boolean;
+  readonly keeps: 'directories' | 'backup' | 'nothing';
   /** The BackupStorage for the safety backup of a database without `spec.backup`. */
   readonly safetyStorage?: string;
   /** The safety backup is not encrypted, although its storage has a password. */
@@ -293,7 +293,7 @@ export interface ActiveRestore extends AcceptedRestore, StoredName {
   /** Data or users may have been changed. */
   readonly touched: boolean;
   /** Writes may have been blocked. */
-  readonly blocked?: boolean;
+  readonly blocked: boolean;
   /** Members that did not start on their new directories in time. They join later, by initial sync. */
   readonly leftOut?: readonly string[];
   /** By replica set, the `settings` of its config before the restore. */

@@ -80,7 +80,7 @@ const PREPARE_PBM: Stages = [
 const RESET_USERS = when(
   isTouched,
   'resetUsers',
-  ...when((restore, input) => restore.switches === true && isReplicaSet(restore, input), 'announcePrimary'),
+  ...when((restore, input) => restore.switches && isReplicaSet(restore, input), 'announcePrimary'),
 );
 
 const REVOKE_ACCESS = when(isTouched, ...when(isDamaged, 'revokeAccess'));
@@ -166,7 +166,7 @@ const PHYSICAL: Procedure = {
   load: [
     'verifyBackup',
     ...SAFETY_BACKUP,
-    ...when(({ switches }) => switches === true, ...START_EMPTY),
+    ...when(({ switches }) => switches, ...START_EMPTY),
     ...when(({ switches }) => !switches, ...when(pbmMayRun, 'stopPbmAgents')),
     ...PREPARE_PBM,
     ...when(isSharded, 'stopRouters'),
