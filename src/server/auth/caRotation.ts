@@ -128,9 +128,9 @@ export class CaRotation {
     for (const { facts, connected } of agents.hosts()) {
       const { name, identity } = facts;
       if (!connected || identity === undefined || this.#renewing.has(name)) continue;
-      const left = identity.notAfter - clock.now();
+      const remainingLife = identity.notAfter - clock.now();
       const clocksAgree = !agents.findings?.(name).some(({ code }) => code === CLOCK_WRONG);
-      const isMisdated = clocksAgree && (left <= 0 || left > CERTIFICATE_LIFE + DAY);
+      const isMisdated = clocksAgree && (remainingLife <= 0 || remainingLife > CERTIFICATE_LIFE + DAY);
       if (!isMisdated && outdatedHolders(ca.authority, [{ name, ...identity }]).length === 0) continue;
       this.#renewing.add(name);
       agents

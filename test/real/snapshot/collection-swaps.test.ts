@@ -443,6 +443,27 @@ describe.each([undefined, 'sharded'] as const)('topology %s', (topology) => {
     expect((await visibleNames('tenant')).filter(isOwn)).toEqual([]);
   });
 
+  test('an insert that takes a free name is carried over, and an undo keeps the one that does not fit', async () => {
+    await fill();
+    const job = replacement('retyped', ['tenant.b']);
+    job.afterCopy = async () => {
+      await tenant.dropCollection('b');
+      await tenant.createCollection('b', { viewOn: 'a' });
+    };
+    const inserts = [[{ _id: 1 as never }, { _id: 9e6 as never, mark: 'fits' }]];
+    beforeCommands(async (sent) => {
+      const documents = sent['to'] === 'tenant.b' && inserts.pop();
+      if (documents) await tenant.collection('b').insertMany(documents);
+    });
+    await job.run();
+    expect([job.warnings, await marks()]).toEqual([[expect.stringContaining('did not fit')], ['fits']]);
+    const back = undo('undo', 'retyped', 'undo', { from: ['tenant.b'] });
+    await back.run();
+    await undo('drop', 'retyped', 'drop').run();
+    const [, kept = ''] = /are in tenant\.(\S+),/.exec(back.warnings.join()) ?? [];
+    expect(await tenant.collection(kept).find().toArray()).toEqual([{ _id: 1 }]);
+  });
+
   test('a swap that 0.6.0 has left with a free name is not continued, and its undo returns both collections', async () => {
     await fill();
     const driver = await releasedModule<typeof import('mongodb')>('0.6.0', 'node_modules/mongodb');

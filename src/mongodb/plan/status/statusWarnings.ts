@@ -22,7 +22,7 @@ import { adoptionWarnings } from '../external/adoption/status.ts';
 import { comparisonWarnings } from '../external/discovery/comparison.ts';
 import { foreignVolume, removeByHand } from '../lifecycle/provisioning/ownership.ts';
 import { patchProblems } from '../patches/status.ts';
-import { unsealedWarnings } from '../protection/backup/archive/forks.ts';
+import { unsealedStorageWarnings } from '../protection/backup/archive/forks.ts';
 import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
 import { restartWarnings } from '../protection/restore/terms.ts';
 import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
@@ -57,7 +57,7 @@ export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
     ...problemsOf('MemorySize', memoryStatusWarnings(desired, state, observed)),
     ...cleanupWarnings(input),
     ...preservedFilesWarnings(input),
-    ...unsealedWarnings(input),
+    ...unsealedStorageWarnings(input),
     ...problemsOf('ShardRemoval', shardRemovalWarnings(input)),
     ...migrationProblems(input),
     ...waitingBuildProblems(input),

@@ -1,8 +1,13 @@
 /**
- * Copies a member's files into the repository. With reflinks, they are cloned under `fsyncLock`, and restic reads the clone.
- * Otherwise they are read during a hold: the pause of checkpoints, or the lock of two passes. The hold brings a local copy up to
- * date, which restic reads afterwards. Without room for that, rounds upload the files of the running member, and restic reads what has
- * changed into a spool during the hold.
+ * Copies a member's files into the restic repository. README.md in this folder has a worked example.
+ *
+ * The files must all be from one moment, so Belay keeps them consistent for a while, with `fsyncLock` or by pausing checkpoints.
+ * That time is the *hold*, and it should be short. With reflinks, the hold only makes a *clone* of the files, which restic reads
+ * afterwards. Otherwise the files are read twice, once before the hold and once during it, in one of two ways:
+ *
+ * - With enough room on the volume, they are written to a *local copy*. The hold updates that copy, and restic reads it afterwards.
+ * - Without that room, restic uploads the running member's files in one or more *rounds*. During the hold it reads the changed files
+ *   again, and its output waits in a *spool* on the volume, so that the hold does not depend on the network.
  */
 
 import { dirname, join, relative } from 'node:path';
@@ -33,24 +38,24 @@ import { expectedGrowth, needsAnotherRound, type Round } from './rounds.ts';
 import type { Written } from './server.ts';
 import type { SourceMember } from './source.ts';
 import { roomForSpool, type SpoolOptions } from './spool.ts';
-import { type ChangedFile, filesLeftToSpool, holdOf, type LastHold, usesLocalCopy } from './staging.ts';
+import { type ChangedFile, filesLeftToSpool, type LastHold, measureHold, usesLocalCopy } from './staging.ts';
 import type { Locked, LockOptions } from './underLock.ts';
 
 /** The tag of each round's restic snapshot. */
 export const FIRST_PASS = 'first-pass';
 
-/** The times without progress under the lock, and while checkpoints are paused. */
+/** A hold is given up after this long without progress. The limit is shorter under the lock, because the member then does not replicate. */
 const LOCKED_STALL_LIMIT: Millis = 2 * MINUTE;
 const PAUSED_STALL_LIMIT: Millis = 5 * MINUTE;
 const CLONE_ATTEMPTS = 3;
-/** Above the coarsest resolution of a file system's modification times. */
+/** A round begins this long after the flush. restic detects changes by modification times, which some file systems keep in whole seconds. */
 const TIME_RESOLUTION: Millis = 1.1 * SECOND;
 
 type Captured = Locked & { readonly settings: DatabaseSettings | undefined };
 type Held = Captured & MethodFields & Measures;
 /** Holds the member while `read` reads its files. */
 type Hold = (read: ReadFiles, signal: AbortSignal) => Promise<Held>;
-/** It has `contents` if they are known without reading the repository. */
+/** The result of copying the files. It has `contents` if the files could be listed locally, which saves reading the repository. */
 type Copy = Pick<Pass, 'id' | 'restoredBytes'> & Held & { readonly contents?: SnapshotContents };
 
 interface CopierOptions {
@@ -72,13 +77,14 @@ export class Copier {
   #parent: (Round & { readonly id: string }) | null = null;
   #rounds = 0;
   readonly #lastHold: LastHold | null;
-  /** The files that the rounds leave out. */
+  /** The files that the rounds leave out, because the hold would have to store most of their blocks again. */
   #leftToSpool: readonly string[] = [];
-  /** Of the earlier attempts. */
+  /** An earlier attempt has used a spool. */
   #hasSpooled = false;
+  /** An earlier attempt's local copy was deleted for lack of space. */
   #wasCrowded = false;
   #flushedAt: Millis = 0;
-  /** Of all attempts. */
+  /** The time under `fsyncLock`, summed over all attempts. */
   #lockedMillis: Millis = 0;
 
   constructor(options: CopierOptions) {
@@ -86,7 +92,7 @@ export class Copier {
     this.#lastHold = readLastHold(options.member);
   }
 
-  /** Comes before `copy`. */
+  /** Makes mongod write its cache to the files. Call it before `copy`, so that the first pass finds those writes and the hold need not. */
   async flush(): Promise<void> {
     this.#options.passes.report('writing the cache to the data files');
     await this.#options.source.flush();
@@ -114,7 +120,7 @@ export class Copier {
     return { ...(await this.#copyInTwoPasses()), method: 'twoPass', methodReason: obstacle };
   }
 
-  /** Returns the copy, or why this kind of clone gives none. */
+  /** Copies the files with this kind of clone, and tries again after a failure that may not recur. If it gives up, it returns the reason. */
   async #tryClone(clone: ReflinkClone | OnlineClone): Promise<Copy | string> {
     const { member, source } = this.#options;
     const isOnline = clone instanceof OnlineClone;
@@ -132,9 +138,9 @@ export class Copier {
         if (!mayWorkAgain || attempt === CLONE_ATTEMPTS) return error.message;
         failure = error;
       }
-      // mongod may be restarting.
+      // The attempt may have failed because mongod restarted, so the next one waits until the member replicates again.
       await source.catchUp();
-      // The checkpoint frees the journal of the pause.
+      // This checkpoint lets mongod delete the journal files that have piled up during the pause.
       await this.flush();
       if ((await clone.obstacle()) !== null) return failure.message;
     }
@@ -160,7 +166,7 @@ export class Copier {
     return { ...filesOf(pass), ...captured, contents, method: 'reflink', holdMillis: captured.lockedMillis };
   }
 
-  /** `failure` has ended the previous attempt. */
+  /** Copies the files while checkpoints are paused. `failure` is the reason for which the previous attempt ended, if there was one. */
   async #copyOnline(clone: OnlineClone, failure: CloneFailure | null): Promise<Copy> {
     const { path } = this.#options;
     const size = await tableBytes(path);
@@ -185,11 +191,11 @@ export class Copier {
       );
     }
     const round = (failure instanceof LongPause ? null : this.#parent) ?? (await this.#uploadInRounds(size));
-    // The spool may have taken the space that the files needed, so the next attempt has none.
+    // The previous attempt ran out of space, which its spool may have used. An infinite growth leaves this attempt's spool no room.
     const hadSpool = failure instanceof CrowdedClone && this.#hasSpooled;
     const growth = hadSpool ? Number.POSITIVE_INFINITY : expectedGrowth(round, size);
     const paths = await clone.create(path);
-    // A hard link changes the ctime of a file.
+    // The clone's hard links change each file's ctime, for which restic would otherwise read every file again.
     const options = this.#pass([...this.#changedFiles(), '--ignore-ctime', ...paths]);
     const [pass, held] = await this.#spool(
       { ...options, cwd: clone.root, priority: 'shared', growth },
@@ -202,12 +208,12 @@ export class Copier {
 
   #usesLocalCopy(size: Bytes): boolean {
     const { member } = this.#options;
-    // Once a round has uploaded the files, a copy saves nothing.
+    // A local copy avoids uploading blocks twice. Once a round has uploaded the files, it is too late for that.
     const mayCopy = this.#parent === null && !this.#wasCrowded;
     return mayCopy && usesLocalCopy(size, readSpace(dirname(member.dataPath())), this.#lastHold);
   }
 
-  /** `hold` updates the copy from the files in `from`, and `verify` checks that those were all read. */
+  /** Makes a local copy, updates it during `hold` from the files in `from`, and uploads it. `verify` checks that restic has read every file. */
   async #copyLocally(from: string, size: Bytes, hold: Hold, verify = (_: Pass): void => {}): Promise<Copy> {
     const { member, passes, path } = this.#options;
     const ended = new AbortController();
@@ -230,10 +236,10 @@ export class Copier {
         if (!hasRead(pass, sizes)) throw new Error('the copy changed while restic read it');
         verify(pass);
       });
-      await saveLastHold(member, holdOf(files, size));
+      await saveLastHold(member, measureHold(files, size));
       return { ...filesOf(pass), ...held, contents, copyBytes: pass.restoredBytes };
     } catch (error) {
-      // Deleting the copy fails whatever was using it.
+      // An abort deletes the copy, which makes its reader fail with another error. The abort's reason is the real cause.
       const failure: unknown = signal.aborted ? signal.reason : error;
       this.#wasCrowded ||= failure instanceof CrowdedClone;
       throw failure;
@@ -243,7 +249,7 @@ export class Copier {
     }
   }
 
-  /** Runs the pass after the rounds, and notes for the next snapshot what it had to store again. */
+  /** Runs restic during the hold, with a spool. It then saves how much each file had changed, which guides the next snapshot's rounds. */
   async #spool(
     options: PassOptions & Pick<SpoolOptions, 'growth'>,
     size: Bytes,
@@ -251,7 +257,7 @@ export class Copier {
   ): Promise<[Pass, Held]> {
     const { member, passes, path } = this.#options;
     this.#hasSpooled = true;
-    // It takes 40 % less time for 6 % more bytes, which is worth it only in the hold. A later argument can replace it.
+    // The fastest compression takes 40 % less time for 6 % more bytes, which pays only during the hold. The caller's arguments can override it.
     const compression = hasFastestCompression(options.restic.build) ? ['--compression=fastest'] : [];
     const args = ['--verbose=2', ...compression, ...options.args];
     const [pass, held] = await passes.runHeld({ ...options, args, dataPath: member.dataPath() }, hold);
@@ -260,7 +266,7 @@ export class Copier {
       files.push({ name: relative(path, file), size: await fileBytes(file), changedBytes });
     const last = this.#lastHold;
     const isMeasured = last === null || this.#leftToSpool.length === 0;
-    await saveLastHold(member, isMeasured ? holdOf(files, size) : { ...last, uses: last.uses + 1 });
+    await saveLastHold(member, isMeasured ? measureHold(files, size) : { ...last, uses: last.uses + 1 });
     return [pass, held];
   }
 
@@ -287,7 +293,7 @@ export class Copier {
         clone.capture({ ...attempt, signal }),
       );
       await clone.complete(attempt);
-      // The entry could leave the oplog while restic reads.
+      // The last write is confirmed before restic reads the clone, because its entry could leave the oplog during that time.
       await source.confirm(locked.lastWrite, signal);
       return [await use(attempt), { ...locked, settings }];
     } finally {
@@ -325,7 +331,7 @@ export class Copier {
       member.log.warn("a snapshot's copy failed", { error: error.message });
     }
     await this.#uploadInRounds(size);
-    // Compression is two thirds of restic's work, which is not worth a longer stall.
+    // If writes wait for the lock and the spool has room, restic does not compress, because that is two thirds of its work.
     const isUncompressed = (await source.isNeededForWrites()) && size < this.#roomForSpool(0);
     const args = [...(await liveArguments(path)), ...this.#changedFiles()];
     const options = this.#pass(isUncompressed ? [...args, '--compression=off'] : args);
@@ -333,7 +339,7 @@ export class Copier {
     return { ...filesOf(pass), ...held };
   }
 
-  /** Returns the last round. */
+  /** Uploads the running member's files until another round would gain too little. Returns the last round. */
   async #uploadInRounds(size: Bytes): Promise<Round> {
     const rounds: Round[] = [];
     this.#leftToSpool = await stillWritten(this.#options.path, filesLeftToSpool(this.#lastHold));
@@ -347,12 +353,12 @@ export class Copier {
 
   async #round(): Promise<Round> {
     const { passes, source, path } = this.#options;
-    // The files that the flush wrote must look older than the round.
+    // The files that the flush wrote must have an earlier time than the round's start, or they would count as changed during the round.
     await sleep(Math.max(0, this.#flushedAt + TIME_RESOLUTION - performance.now()));
-    // The counters only guide the rounds, and mongod may be restarting.
+    // A failure to read the counters is ignored, because mongod may be restarting, and they only decide whether another round follows.
     const written = (): Promise<Written | null> => source.server.written().catch(() => null);
     const [began, beganAt, before] = [performance.now(), Date.now(), await written()];
-    // The next checkpoint deletes the journal.
+    // The journal is left out, because the next checkpoint deletes its present files.
     const args = [
       ...(await liveArguments(path, ['journal', ...this.#leftToSpool])),
       ...this.#changedFiles(),

@@ -3,9 +3,9 @@ import type { Timestamp } from 'mongodb';
 import { type Bytes, type Millis, SECOND } from '../../../../base/units.ts';
 import type { OplogLimits, ReplicationStatus, SnapshotServer } from './server.ts';
 
-/** The rest of the oplog is the margin within which the member catches up. */
+/** A locked member may fall behind by this share of the primary's oplog. The remainder gives it time to catch up after the unlock. */
 const OPLOG_SHARE = 0.5;
-/** Two heartbeats, which show that a secondary has changed its sync source. */
+/** The time for a secondary to stop replicating from the locked member. Its new sync source shows within two heartbeats. */
 const REDIRECT_LIMIT: Millis = 4 * SECOND;
 
 export const primaryIn = ({ members }: ReplicationStatus): ReplicationStatus['members'][number] | undefined =>

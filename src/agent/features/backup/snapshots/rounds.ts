@@ -3,13 +3,13 @@ import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../../../base/u
 
 /** Another round reads the changed files again and stores another copy of them, which only a long round is worth. */
 const QUICK_ROUND: Millis = 2 * MINUTE;
-/** A round must leave at most this share of its own data for the next. */
+/** Another round follows only if it would upload less than this share of the bytes that the last one uploaded. */
 const GAIN = 0.5;
 const MAX_ROUNDS = 5;
 const NEGLIGIBLE: Bytes = MIB;
 /** The average size of the pieces that restic stores again if any of their bytes has changed. */
 const RESTIC_BLOB: Bytes = MIB;
-/** restic on one busy CPU, in bytes a second. */
+/** The rate at which restic reads files on one busy CPU, in bytes a second. */
 const SLOW_READING: Bytes = 25 * MIB;
 
 export interface Round {
@@ -23,8 +23,10 @@ export interface Round {
 }
 
 /**
- * restic will find at least the written bytes to be new, and under scattered updates a whole blob for each block. A round follows if
- * it halves the changes even then, or if it may halve them and they may not fit into `room`, the space for the spool.
+ * Whether another round should precede the hold. The next pass must store at least the bytes that mongod wrote during the last
+ * round. At worst, if the writes are scattered, it stores a whole blob for each written block. Another round follows a long one if even
+ * that worst case is less than half of the last round. It also follows if the worst case would not fit into `room`, the space
+ * for the spool, as long as the rounds keep shrinking.
  */
 export function needsAnotherRound(rounds: readonly Round[], dataBytes: Bytes, room: Bytes): boolean {
   const [last, previous] = rounds.toReversed();

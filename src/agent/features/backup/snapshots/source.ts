@@ -28,7 +28,7 @@ const POLL: Millis = 100;
 const RETRY: Millis = 500;
 /** Rollouts and repairs wait for a running backup, so it must not wait long for its maintenance lock. */
 const PERMISSION_LIMIT: Millis = 3 * MINUTE;
-/** This limit and the next are times without progress. */
+/** Replication and a flush may take any time, and fail only after this long without progress. */
 const REPLICATION_LIMIT: Millis = 5 * MINUTE;
 const FLUSH_LIMIT: Millis = 10 * MINUTE;
 const QUICK_CATCH_UP: Millis = 5 * SECOND;
@@ -53,7 +53,7 @@ export class SourceMember {
     return needOf(await this.server.status(), await this.server.voters(), false) !== null;
   }
 
-  /** A permission is for one lock. */
+  /** Waits until the member has caught up, and the control plane holds a maintenance lock for it. Each `fsyncLock` needs a new permission. */
   async awaitPermission(method: NonNullable<SnapshotProgress['method']>): Promise<void> {
     await untilQuick(QUICK_CATCH_UP, () => this.catchUp(PERMISSION_LIMIT));
     this.#context.save({ mayLock: false });
@@ -130,7 +130,10 @@ export class SourceMember {
     if (!this.#member.lock.pending) this.#passes.report('the member is unlocked', { stage: 'confirming' });
   }
 
-  /** An entry that is in the oplog after the commit point has passed it can never be rolled back. */
+  /**
+   * Waits until the snapshot's last write can no longer be rolled back, and throws if it has been. An entry is safe if it is
+   * still in the oplog after the majority commit point has passed it.
+   */
   async confirm(lastWrite: Position, signal: AbortSignal): Promise<void> {
     let present = false;
     this.#passes.report('waiting until the last write is majority-committed');
@@ -148,7 +151,7 @@ export class SourceMember {
     if (!present) throw new Error('the last write in the snapshot was rolled back');
   }
 
-  /** An error counts as not yet, and so does a position. `limit` counts from the last change of that position. */
+  /** Polls until `reached` returns true, and retries it after an error. It may return an oplog position instead, and `limit` restarts whenever that changes. */
   async #until(
     failure: string,
     limit: Millis,

@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { GIB, MIB } from '../../../../base/units.ts';
 import { cloneReserve } from '../../../../protocol/snapshot.ts';
-import { filesLeftToSpool, holdOf, type LastHold, usesLocalCopy } from './staging.ts';
+import { filesLeftToSpool, type LastHold, measureHold, usesLocalCopy } from './staging.ts';
 
 const changed = (changedShare: number): LastHold => ({ changedShare, rewritten: [], uses: 0 });
 
@@ -31,7 +31,7 @@ test('a local copy never takes the reserve of the volume, or a volume whose spac
 });
 
 test('the rounds leave out the large files that the hold has found rewritten, until they are measured again', () => {
-  const hold = holdOf(
+  const hold = measureHold(
     [
       { name: 'orders.wt', size: 10 * GIB, changedBytes: 9 * GIB },
       { name: 'oplog.wt', size: 10 * GIB, changedBytes: GIB },

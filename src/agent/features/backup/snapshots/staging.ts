@@ -1,4 +1,7 @@
-/** Chooses how a snapshot without reflinks gets its files through the hold, so that few blocks are uploaded twice. Pure. */
+/**
+ * Chooses between a local copy and rounds with a spool for a snapshot without reflinks, so that few blocks are uploaded twice.
+ * These functions are pure. README.md in this folder defines the terms, and has a worked example.
+ */
 import { z } from 'zod';
 import { type Bytes, GIB, MIB } from '../../../../base/units.ts';
 import { spoolRoom } from '../../../../protocol/snapshot.ts';
@@ -8,23 +11,23 @@ import type { Space } from '../../../core/host/space.ts';
 const GROWTH = 0.1;
 /** A copy leaves this share of the volume free, below which other programs raise alerts or evict pods. */
 const FREE_SHARE = 0.1;
-/** Smaller files are copied whatever their writes. */
+/** A member with at most this much data gets a local copy even if it hardly changes, because the copy then costs little. */
 const LITTLE_DATA: Bytes = 4 * GIB;
 /** If the hold finds less than this share changed, uploading that twice is cheaper than copying everything. */
 const QUIET_SHARE = 0.05;
 /** A file is rewritten if the hold finds this share of it changed. Leaving it out of the round adds at most the rest to the hold. */
 const REWRITTEN_SHARE = 0.8;
 const LARGE_FILE: Bytes = 64 * MIB;
-/** Each is an argument of restic. */
+/** The most files that a round leaves out. They are limited, because each is an argument on restic's command line. */
 const MAX_REWRITTEN = 100;
-/** A round that leaves files out does not measure them. After this many, a whole round does. */
+/** A round that leaves files out cannot measure whether they are still rewritten. After this many snapshots, a round includes them again. */
 const MAX_USES = 4;
 
 /** How the files changed between the first pass and the hold, when that was last measured on this member. */
 export const lastHold = z.object({
   changedShare: z.number(),
   rewritten: z.array(z.string()).readonly(),
-  /** The snapshots that have left out those files since. */
+  /** The number of snapshots that have left out the `rewritten` files since this measurement. */
   uses: z.number(),
 });
 export type LastHold = z.output<typeof lastHold>;
@@ -35,8 +38,8 @@ export interface ChangedFile {
   readonly changedBytes: Bytes;
 }
 
-/** `files` may leave out the unchanged ones. No first pass reads the journal, so it does not count. */
-export function holdOf(files: readonly ChangedFile[], dataBytes: Bytes): LastHold {
+/** Summarizes how much the hold has found changed. `files` may omit unchanged files. The journal does not count, because no first pass reads it. */
+export function measureHold(files: readonly ChangedFile[], dataBytes: Bytes): LastHold {
   const tables = files.filter(({ name }) => !name.startsWith('journal/'));
   return {
     changedShare: tables.reduce((sum, { changedBytes }) => sum + changedBytes, 0) / Math.max(1, dataBytes),

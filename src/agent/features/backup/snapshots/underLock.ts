@@ -15,15 +15,15 @@ import { untilQuick } from './untilQuick.ts';
 
 const WATCH_INTERVAL: Millis = 500;
 const SILENCE_LIMIT: Millis = 15 * SECOND;
-/** The rest of a lock's limit is for the unlock. */
+/** The work may use this share of a lock's time limit. The remainder is reserved for unlocking the member. */
 const WORK_SHARE = 0.9;
 const QUICK_FLUSH: Millis = 20;
 
 export interface LockOptions {
   readonly signal: AbortSignal;
-  /** The lock may stall writes for any time. */
+  /** The lock is taken even if writes need the member, and may then stall them for any time. */
   readonly interrupts: boolean;
-  /** For a clone. The lock ends within `limit`, even if the agent dies or hangs, and with `stalls` writes may wait for it. */
+  /** Set for a clone. The `guard` process ends the lock within `limit`, even if the agent dies or hangs. With `stalls`, writes may wait for that long. */
   readonly bound?: { readonly guard: Guard; readonly limit: Millis; readonly stalls: boolean };
 }
 

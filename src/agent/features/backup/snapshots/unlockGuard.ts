@@ -40,8 +40,8 @@ const carryOut = (order: GuardOrder): Promise<void> =>
   );
 
 void readOrders();
-for (let left = ATTEMPTS_AFTER_AGENT; left > 0; await sleep(RETRY)) {
-  left -= Number(agentEnded);
+for (let attemptsLeft = ATTEMPTS_AFTER_AGENT; attemptsLeft > 0; await sleep(RETRY)) {
+  attemptsLeft -= Number(agentEnded);
   await Promise.all(
     [...orders.values()].filter(({ dueAt }) => agentEnded || dueAt <= performance.now()).map(carryOut),
   );

@@ -1,7 +1,13 @@
 /**
- * Replaces ordinary collections so that their names are never free: one `renameCollection` with `dropTarget` each. That drops the
- * live collection, so it is first copied for an undo. A change stream keeps that copy current, and shows any write to the
- * prepared copies. Another member can continue at any point.
+ * Replaces ordinary collections while the application runs, so that their names are never free. README.md in this folder has a
+ * worked example, and swapOrder.ts decides the order of the steps.
+ *
+ * Each name involves three collections. The *live* collection, or *target*, is the one that the application uses. The *copy* has
+ * the restored data, and takes the name with one `renameCollection` that has `dropTarget`. That command drops the live collection,
+ * so its documents are first written to an *undo copy*.
+ *
+ * The job *follows* these collections with a change stream. It applies the application's writes to the undo copy, and notices if
+ * anything writes to the copy. The journal records all progress, so another member can continue at any point.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type MongoClient, UUID } from 'mongodb';
@@ -36,17 +42,18 @@ import { UndoCopy } from './undoCopy.ts';
 import { UnknownDiff } from './updateDiff.ts';
 import { setZones, zonesOf } from './zones.ts';
 
-/** Long work reads the changes this often, so that its own writes do not push them out of the oplog. */
+/** During long work, the job reads the change stream this often, so that its own writes do not push unread changes out of the oplog. */
 const FOLLOW_EVERY: Millis = 3 * SECOND;
-/** A rename may follow a reading by this much, or by the time that the reading took. */
+/** Before a rename, the change stream is read again if the last reading is older than this, and older than that reading took. */
 const CHECK_AGE: Millis = SECOND;
-/** How often a sharded swap pauses for long transactions. They may be other tenants', and never cease. */
+/** How often a sharded swap waits for long transactions. This is limited, because other tenants may start new ones all the time. */
 const MAX_TRANSACTION_WAITS = 3;
 /** The error codes of a rename whose target has changed. NamespaceExists (48) means that the name has another collection than expected. */
 const OUTDATED = [...REPLACED, 48];
 const INEXACT_ORDER =
   'this MongoDB release does not describe its updates exactly, so after an undo, documents that were updated during this restore may have their fields in another order';
 
+/** The state of one name during the exchange. `undo` is the step that gives the name back to the replaced data. */
 interface Entry extends Task, CopyFacts {
   step: Step;
   undo: Step | undefined;
@@ -55,6 +62,7 @@ interface Entry extends Task, CopyFacts {
   isRenamed: boolean;
 }
 
+/** Whether the copy already has the target's name, for example because an earlier member has renamed it. */
 const hasName = async (task: Task): Promise<boolean> =>
   task.step.action === 'rename' && (await storedAt(task))?.uuid === task.step.uuid;
 
@@ -68,19 +76,22 @@ export class Exchange {
   readonly #journal: Journal;
   /** The unfinished tasks that have a copy. */
   readonly #entries: readonly Entry[];
-  /** The entries, by the names of the live collection and of both copies. */
+  /** Finds the entry of a change event by the namespace of its live collection, its copy or its undo copy. */
   readonly #byNamespace: ReadonlyMap<string, Entry>;
-  /** The collections whose writes have not been read up to their rename. */
+  /** The entries whose changes are still read. An entry leaves this list once the change stream has been read up to its rename. */
   #followed: readonly Entry[];
-  /** The collections that must be checked before the next rename. */
-  readonly #due = new Set<Entry>();
+  /** The entries that must be prepared before the next rename, because they are new or one of their collections has changed. */
+  readonly #toPrepare = new Set<Entry>();
   readonly #first: Task;
+  /** The oplog timestamp up to which the change stream has been read. */
   #readUntil: bigint | undefined;
+  /** When that reading ended, by `performance.now()`, and how long it took. */
   #readAt: Millis = 0;
   #lag: Millis = 0;
   #pace = NO_PACE;
   #usesDiffs = true;
   #transactionWaits = 0;
+  /** A rename has succeeded, or an earlier member may have sent one. The swap can then no longer be abandoned. */
   #hasBegun = false;
 
   constructor(tasks: readonly [Task, ...Task[]]) {
@@ -101,18 +112,21 @@ export class Exchange {
     this.#followed = this.#entries;
   }
 
-  /** Swaps all collections. A refusal before the first rename is thrown. Later ones become the `obstacle` of their steps. */
+  /**
+   * Swaps all ordinary collections. If MongoDB refuses a command before the first rename, the error is thrown, and nothing is replaced.
+   * A later refusal is recorded as the `obstacle` of its step, and the other collections are still swapped.
+   */
   async run(): Promise<void> {
     await this.#load();
     const isSharded = this.#first.copying !== undefined && (await isRouter(this.#client));
-    await this.#orStop(this.#entries, async () => {
+    await this.#orRecordObstacle(this.#entries, async () => {
       for (let step = FIRST_STEP; step.kind !== 'finish';)
         step = await this.#attempt(
           nextStep(step, {
             copies: this.#entries,
             hasBegun: this.#hasBegun,
-            hasChanges: this.#due.size > 0,
-            isCurrent: !this.#isOlderThan(Math.max(CHECK_AGE, this.#lag)),
+            hasChanges: this.#toPrepare.size > 0,
+            isCurrent: !this.#isReadingOlderThan(Math.max(CHECK_AGE, this.#lag)),
             awaitsTransactions: isSharded && this.#transactionWaits < MAX_TRANSACTION_WAITS,
           }),
         );
@@ -124,14 +138,14 @@ export class Exchange {
   async #attempt(step: SwapStep): Promise<SwapStep> {
     const entry = this.#entries[step.copy ?? -1];
     if (entry === undefined) return this.#perform(step, this.#first).then(() => step);
-    const isDone = await this.#orStop([entry], () => this.#perform(step, entry));
+    const isDone = await this.#orRecordObstacle([entry], () => this.#perform(step, entry));
     return isDone ? step : { ...step, kind: 'refused' };
   }
 
   async #perform({ kind, copy, attempts }: SwapStep, { waiting }: Task): Promise<void> {
     switch (kind) {
       case 'prepare':
-        return this.#prepareDue();
+        return this.#prepareChanged();
       case 'awaitTransactions':
         return this.#awaitTransactions();
       case 'awaitIndexBuilds':
@@ -140,9 +154,9 @@ export class Exchange {
         return this.#catchUp(FOLLOW_EVERY);
       case 'giveUp':
         throw permanentFailure(
-          `an application keeps changing the definition of ${[...this.#due][0]?.step.to}; stop that, and try again`,
+          `an application keeps changing the definition of ${[...this.#toPrepare][0]?.step.to}; stop that, and try again`,
         );
-      // Once the start is marked, a cancelled job finishes the swap.
+      // Once the journal has `swapFrom`, a cancelled job finishes the swap, because stopping would leave only some collections replaced.
       case 'markStart':
         return this.#journal.record({ swapFrom: formatPosition(this.#readUntil! + 1n) });
       case 'unmarkStart':
@@ -156,10 +170,11 @@ export class Exchange {
     }
   }
 
+  /** Sets the TTLs of the renamed copies, and gives the undo copies the writes from just before their renames. */
   async #finish(): Promise<void> {
     const renamed = this.#entries.filter(({ isRenamed }) => isRenamed);
     for (const entry of renamed)
-      await this.#orStop([entry], () => setExpiry(entry, entry.name, entry.step.definition));
+      await this.#orRecordObstacle([entry], () => setExpiry(entry, entry.name, entry.step.definition));
     await this.#readChanges();
     for (const entry of renamed) {
       if (entry.undoCopy) await recordChecksum(entry, entry.undo!, entry.undoCopy.checksum);
@@ -168,6 +183,7 @@ export class Exchange {
     }
   }
 
+  /** Reads from the journal how far an earlier run has come. */
   async #load(): Promise<void> {
     const { readUntil, swapFrom } = (await this.#journal.head()) ?? {};
     this.#readUntil = readUntil === undefined ? undefined : BigInt(readUntil);
@@ -177,16 +193,16 @@ export class Exchange {
       if (undo?.isBehind && (await find(entry.db, undo.copy))?.uuid === undo.uuid)
         entry.undoCopy = new UndoCopy(entry.db, undo);
       entry.isRenamed = swapFrom !== undefined && (await hasName(entry));
-      // A cancelled job gets little time for each call, so it does not prepare again what the journal shows as ready.
+      // A cancelled job has no time to read whole collections, so it trusts the journal that a copy and its undo copy are ready.
       if (entry.step.isChecked && entry.undoCopy) entry.target = undo?.original;
-      if (entry.copying || entry.target === undefined) this.#due.add(entry);
+      if (entry.copying || entry.target === undefined) this.#toPrepare.add(entry);
     }
     // A sharded cluster may still be running the rename of an earlier member.
     this.#hasBegun = swapFrom !== undefined;
   }
 
-  /** Runs `work`, and returns false after a refusal, which it records as the obstacle of the entries. */
-  async #orStop(entries: readonly Entry[], work: () => Promise<void>): Promise<boolean> {
+  /** Runs `work`. If MongoDB refuses it after the swap has begun, records the reason as the entries' `obstacle`, and returns false. */
+  async #orRecordObstacle(entries: readonly Entry[], work: () => Promise<void>): Promise<boolean> {
     try {
       await work();
       return true;
@@ -203,15 +219,15 @@ export class Exchange {
     await this.#journal.updateStep(entry.index, change);
   }
 
-  /** Builds the indexes, checks the copies, and copies the live collections, each for all entries in turn. */
-  async #prepareDue(): Promise<void> {
-    const due = [...this.#due];
-    this.#due.clear();
+  /** Prepares the entries that need it. It builds the indexes of all their copies, then checks the copies, and then makes the undo copies. */
+  async #prepareChanged(): Promise<void> {
+    const due = [...this.#toPrepare];
+    this.#toPrepare.clear();
     const forEach = async (work: (entry: Entry) => Promise<void>): Promise<void> => {
       for (const entry of due) {
         if (!entry.isRenamed && entry.step.obstacle === undefined)
-          await this.#orStop([entry], () => work(entry));
-        await this.#keepUp();
+          await this.#orRecordObstacle([entry], () => work(entry));
+        await this.#followIfDue();
       }
     };
     await forEach(async (entry) => {
@@ -228,19 +244,19 @@ export class Exchange {
     });
     if (this.#readUntil === undefined) await this.#saveProgress(await markOplog(this.#client));
     await forEach((entry) => this.#check(entry));
-    await forEach((entry) => this.#keepTarget(entry));
+    await forEach((entry) => this.#recordTarget(entry));
   }
 
   async #check(entry: Entry): Promise<void> {
     if (entry.step.isChecked) return;
     copyingOf(entry).context.progress('indexes', 0, 0, `checking the data for ${entry.step.to}`);
-    await checkDocuments(entry, () => this.#keepUp());
+    await checkDocuments(entry, () => this.#followIfDue());
     const notes = await expiredDocuments(entry.db, entry.step);
-    await this.#update(entry, { isChecked: !this.#due.has(entry), notes });
+    await this.#update(entry, { isChecked: !this.#toPrepare.has(entry), notes });
   }
 
   /** Finds the collection that has the target's name now, and records how an undo returns it. */
-  async #keepTarget(entry: Entry): Promise<void> {
+  async #recordTarget(entry: Entry): Promise<void> {
     const { db, step } = entry;
     if (step.action !== 'rename') return;
     const live = await storedAt(entry);
@@ -249,7 +265,7 @@ export class Exchange {
       return;
     }
     entry.target = live && (live.kind === 'collection' ? live.uuid : undefined);
-    if (live && entry.target) entry.undo = await this.#describe(entry, live);
+    if (live && entry.target) entry.undo = await this.#undoStepFor(entry, live);
     else {
       if (entry.undo?.copy) await drop(db, entry.undo.copy);
       entry.undoCopy = undefined;
@@ -258,8 +274,8 @@ export class Exchange {
     await this.#journal.setUndoStep(entry.index, entry.undo);
   }
 
-  /** Copies the live collection, unless an earlier copy still fits it. */
-  async #describe(entry: Entry, live: Listed): Promise<Step> {
+  /** Makes the undo copy, and returns the step that would rename it back. An earlier undo copy is reused if it has the same source, options and shard key. */
+  async #undoStepFor(entry: Entry, live: Listed): Promise<Step> {
     const source = copyOf(entry.db, live);
     const definition = await definitionOf(source, live.options, await shardingOf(source));
     const undo = stepOf('rename', entry.step.to, { definition, original: live.uuid });
@@ -293,27 +309,28 @@ export class Exchange {
     const copy = await UndoCopy.create(copyOf(db, live), undo);
     entry.undoCopy = copy;
     if (undo.definition.sharding) await setZones(db, undo.copy, await zonesOf(db, name));
-    for (let from: Id | null | undefined; from !== null; await this.#keepUp())
+    for (let from: Id | null | undefined; from !== null; await this.#followIfDue())
       from = await copy.fill(from, async (batch) => {
         await guard?.pace(sizeOf(batch), show);
         entry.advance();
         done += sizeOf(batch);
         show();
-        return !this.#isOlderThan(FOLLOW_EVERY);
+        return !this.#isReadingOlderThan(FOLLOW_EVERY);
       });
     return copy.step;
   }
 
-  #isOlderThan(age: Millis): boolean {
+  #isReadingOlderThan(age: Millis): boolean {
     return performance.now() - this.#readAt > age;
   }
 
-  async #keepUp(): Promise<void> {
+  /** Long work calls this between its parts. It reads the change stream if the last reading is too old. */
+  async #followIfDue(): Promise<void> {
     this.#first.advance();
-    if (this.#readUntil !== undefined && this.#isOlderThan(FOLLOW_EVERY)) await this.#catchUp(MAX_LAG);
+    if (this.#readUntil !== undefined && this.#isReadingOlderThan(FOLLOW_EVERY)) await this.#catchUp(MAX_LAG);
   }
 
-  /** Reads the changes until the lag is below `goal`. After the first rename it reads them only once, to end the swap sooner. */
+  /** Reads the change stream until the undo copies lag by less than `goal`. After the first rename it reads only once, so that the swap ends sooner. */
   #catchUp(goal: Millis): Promise<void> {
     return this.#hasBegun
       ? this.#readChanges()
@@ -349,7 +366,7 @@ export class Exchange {
     const now = await markOplog(this.#client);
     try {
       for await (const batch of changesBetween(this.#client, this.#watched(), this.#readUntil! + 1n, now)) {
-        // The changes of a transaction share a timestamp, and may have begun in the previous batch.
+        // Only the timestamps before this batch are complete, because the changes of one transaction share a timestamp and can span batches.
         await this.#saveProgress(batch[0]!.timestamp - 1n);
         for (const [entry, changes] of Map.groupBy(batch, ({ namespace }) =>
           this.#byNamespace.get(namespace),
@@ -373,6 +390,7 @@ export class Exchange {
     this.#lag = this.#readAt - start;
   }
 
+  /** Applies the live collection's writes to the undo copy. A write to the copy or a changed definition makes the entry need preparing again. */
   async #follow(entry: Entry, changes: readonly Change[]): Promise<void> {
     const { db, step, undoCopy } = entry;
     await undoCopy?.apply(
@@ -389,13 +407,13 @@ export class Exchange {
         });
       return;
     }
-    // A collection was renamed to the live name. Its writes under the other name were not read, so the undo copy is void.
+    // Another collection was renamed to the live name. Its writes under its former name were not followed, so a new undo copy is needed.
     if (changes.some(({ type, namespace }) => type === 'rename' && namespace === step.to)) {
       entry.undoCopy = undefined;
       await this.#journal.setUndoStep(entry.index, undefined);
     }
     if (isWritten || ofCopy.some(({ write }) => !write)) await this.#update(entry, { isChecked: false });
-    if (isWritten || changes.some(({ write }) => !write)) this.#due.add(entry);
+    if (isWritten || changes.some(({ write }) => !write)) this.#toPrepare.add(entry);
   }
 
   async #awaitTransactions(): Promise<void> {
@@ -404,14 +422,14 @@ export class Exchange {
     for (const end = performance.now() + TRANSACTION_LIMIT; open.length > 0 && performance.now() < end;) {
       this.#first.waiting(`waiting for ${formatList(open)}`);
       await sleep(LOCK_PAUSE);
-      await this.#keepUp();
+      await this.#followIfDue();
       open = (await longTransactions(this.#client)).filter((each) => open.includes(each));
     }
   }
 
-  /** Waits for index builds, because MongoDB renames no collection during one. Each sighting of a build counts as progress. */
+  /** Waits for index builds, because MongoDB renames no collection during one. The wait has no limit, because a build that is running counts as the job's progress. */
   async #awaitIndexBuilds(): Promise<void> {
-    for (const { replaces = [] } = this.#journal.attempt; ; await this.#keepUp()) {
+    for (const { replaces = [] } = this.#journal.attempt; ; await this.#followIfDue()) {
       const building = (await indexBuilds(this.#client)).find((namespace) => isSelected(replaces, namespace));
       if (building === undefined) return;
       this.#first.waiting(`waiting for an index build on ${building}; dropping that index ends it`);
@@ -442,7 +460,7 @@ export class Exchange {
     };
     try {
       const isDone = await unless(OUTDATED, tryWithLock(this.#client.db('admin'), command, entry.waiting));
-      if (isDone === null) this.#due.add(entry);
+      if (isDone === null) this.#toPrepare.add(entry);
       return isDone || (await hasName(entry)) || (await keepZones());
     } catch (error) {
       if (isRefusal(error)) await keepZones();

@@ -26,7 +26,7 @@ import { permanentFailure } from './live.ts';
 import type { OplogReader } from './pacing.ts';
 import { crampedDisk, destinationsOf, type Measured, type Measuring, readSeeds } from './room.ts';
 import { readOriginal } from './selection.ts';
-import { nameOf, type SetObservation, WatchedSet } from './watchedSet.ts';
+import { describeReader, type SetObservation, WatchedSet } from './watchedSet.ts';
 
 /** The members are checked again after this many bytes or writes. */
 const CHECK_AFTER = { bytes: 8 * MIB, writes: 100 } as const;
@@ -75,7 +75,7 @@ const spaceObstacle = (cramped: string): Obstacle => ({
 });
 
 function readerObstacle(reader: OplogReader, replicaSet: string): Obstacle {
-  const name = nameOf(reader, replicaSet);
+  const name = describeReader(reader, replicaSet);
   const problem = `${name} did not catch up within ${formatDuration(READER_WAIT_LIMIT)}`;
   const repair = reader.kind === 'archive' ? 'repair the storage' : 'repair or stop that member';
   return {

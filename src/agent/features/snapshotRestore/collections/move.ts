@@ -71,16 +71,16 @@ export async function moveBuckets(
   const { db, name, access } = buckets;
   if ((await find(db, into)) === null) await create(db, into, new Map());
   for await (const batch of batchesOf(buckets))
-    for (let attempt = 1, left = batch; left.length > 0; attempt++) {
+    for (let attempt = 1, unmoved = batch; unmoved.length > 0; attempt++) {
       if (attempt > READ_ATTEMPTS)
         throw new RecoveryFailure(
           'transient',
           `the time series ${db.databaseName}.${publicName(name)} keeps changing during the swap; pause the writes to it`,
         );
-      await keepAll(db, into, left);
-      await beforeDelete(left);
-      const deletes = left.map((bucket) => ({ q: { _id: idIn(bucket), ...unchanged(bucket) }, limit: 0 }));
+      await keepAll(db, into, unmoved);
+      await beforeDelete(unmoved);
+      const deletes = unmoved.map((bucket) => ({ q: { _id: idIn(bucket), ...unchanged(bucket) }, limit: 0 }));
       await writeAll(db, { delete: name, deletes, ordered: false, ...access });
-      left = (await Array.fromAsync(batchesOf(buckets, { _id: { $in: left.map(idIn) } }))).flat();
+      unmoved = (await Array.fromAsync(batchesOf(buckets, { _id: { $in: unmoved.map(idIn) } }))).flat();
     }
 }

@@ -1,6 +1,10 @@
 /**
- * Swaps what no single rename can replace: time series, views, and a name that changes its kind.
- * The name can be unused for a moment. An application's insert then creates a new collection, whose documents are carried over.
+ * Replaces time series collections, views, and names that change their kind, for which MongoDB has no single command. Ordinary
+ * collections are replaced by exchange.ts. README.md in this folder has a worked example.
+ *
+ * A swap first *sets aside* the *live* collection, the one that has the name now, so that an undo can return it. It then gives the
+ * name to the *copy*, which has the restored data. The name can be free in between. If an application inserts a document just then,
+ * MongoDB creates a new collection. The swap *displaces* that collection, and *carries over* its documents, so that no write is lost.
  */
 import { type Document, UUID } from 'mongodb';
 import { formatCount } from '../../../../base/units.ts';
@@ -21,24 +25,27 @@ import { setZones, zonesOf } from './zones.ts';
 const CREATE_ATTEMPTS = 20;
 /** A TTL of 31 years, which suspends the expiry. MongoDB can refuse a TTL that reaches back beyond 1970. */
 const SUSPENDED_TTL = 1e9;
+/** A validator that no document passes. */
 const REFUSE_ALL = { $expr: false };
-/** For the command that frees a name. The next one waits for a majority. */
+/** The command that frees a name waits for no other member, so that the name is free only briefly. The next command waits for a majority. */
 const AT_ONCE = { writeConcern: { w: 1 } };
 
+/** The name under which the replaced data is kept for an undo. */
 export const keptName = ({ journal, index }: Task): string => `${keptPrefix(journal.attempt)}.${index}`;
-/** Holds the writes from the moment of the swap until a new time series collection exists. */
+/** The collection for carried-over documents whose name will be a time series collection or a view, until that exists. */
 const waitingName = (task: Task): string => `${keptName(task)}.waiting`;
-/** Holds those that the restored collection refuses. */
+/** The collection for carried-over documents that the restored collection refuses, for example as duplicates. */
 const refusedName = (task: Task): string => `${keptName(task)}.refused`;
 
+/** The options of a time series collection that must be equal for it to be refilled. Otherwise it is created again. */
 const shapeOf = ({ options, sharding }: Definition): string =>
   canonical([options.get('timeseries'), options.get('collation'), sharding?.key]);
 
-/** Describes how the collection that has the name now gets it back. */
+/** Builds the step with which an undo gives the name back to the live collection or view, or frees it if there is none. */
 async function undoOf(task: Task): Promise<Step> {
   const { step, db } = task;
   const live = await storedAt(task);
-  // An interrupted restore has not replaced it, so its undo finds it in place.
+  // This is the undo of an interrupted restore that never replaced the collection, so the collection already has its name.
   if (step.action === 'rename' && live?.uuid === step.uuid) return step;
   if (step.copy !== '' && (await find(db, step.copy)) === null)
     throw permanentFailure(`${db.databaseName}.${step.copy} was dropped or renamed`);
@@ -55,7 +62,7 @@ async function undoOf(task: Task): Promise<Step> {
   return stepOf(isSeries ? 'refill' : 'rename', step.to, { copy, definition, ...(!isSeries && { uuid }) });
 }
 
-/** Sets the definition's TTLs, with `atLeast` seconds. */
+/** Gives a collection and its indexes the TTLs of the definition. Any TTL below `atLeast` seconds is raised to that value. */
 export async function setExpiry(
   { db, waiting }: Task,
   name: string,
@@ -84,7 +91,10 @@ async function redefineView({ db, name, step, waiting }: Task, live: Listed): Pr
   );
 }
 
-/** Frees the task's name, unless that has been done or is not needed. Returns the step that undoes it. */
+/**
+ * Moves the live collection's data to its kept name, or drops or redefines a live view. Returns the step that undoes this, which is
+ * recorded in the journal first, so that another member can repeat the call after an interruption.
+ */
 export async function setAside(task: Task): Promise<Step> {
   const { journal, index, step, db, name } = task;
   const undo = await journal.undoStep(index, () => undoOf(task));
@@ -107,13 +117,13 @@ export async function setAside(task: Task): Promise<Step> {
       await journal.confirm();
       task.advance();
     });
-    // The emptied collection stays if it can, because a running application would create a plain one under a free name.
+    // The emptied collection is dropped only if its options must change, because an insert under a free name would create an ordinary collection.
     if (shapeOf(undo.definition) !== shapeOf(step.definition)) await drop(db, name);
   }
   return undo;
 }
 
-/** Copies the documents of `from`. Those that `into` refuses, for example as duplicates, are kept for the user. */
+/** Inserts the documents of `from` into `into`. The documents that it refuses are saved in another collection for the user. */
 async function carryOver(task: Task, from: string, into: string): Promise<void> {
   const { db } = task;
   for await (const batch of batchesOf({ db, name: from, access: {} })) {
@@ -122,7 +132,10 @@ async function carryOver(task: Task, from: string, into: string): Promise<void> 
   }
 }
 
-/** Takes the name from a collection that an application has just created. Its validator stops further writes, so none is lost. */
+/**
+ * Removes a collection that an application's insert has created under the free name, after carrying its documents over. The
+ * collection first gets a validator that refuses every write, because a write after the documents have been read would be lost.
+ */
 async function displace(task: Task, { uuid }: Listed): Promise<void> {
   const { step, db, name } = task;
   const collectionUUID = new UUID(uuid);
@@ -140,6 +153,7 @@ async function displace(task: Task, { uuid }: Listed): Promise<void> {
   }
 }
 
+/** Gives the name to the copy, and displaces each collection that an application creates under that name meanwhile. */
 async function takeName(task: Task, attempts = CREATE_ATTEMPTS): Promise<void> {
   try {
     await place(task);
@@ -153,6 +167,7 @@ async function takeName(task: Task, attempts = CREATE_ATTEMPTS): Promise<void> {
   }
 }
 
+/** Carries out one step of the journal. The kept collection's TTLs are suspended, so that an undo returns all of its documents. */
 export async function swap(task: Task): Promise<void> {
   const { step, db, name } = task;
   const undo = await setAside(task);
@@ -171,7 +186,7 @@ export async function swap(task: Task): Promise<void> {
   await recordChecksum(task, undo);
 }
 
-/** What the user should know about a finished step. */
+/** The warnings about a finished step: definitions and zones that the collection no longer has, and writes that it has refused. */
 export async function swapNotes(task: Task): Promise<readonly string[]> {
   const { journal, index, step, db, name } = task;
   const undo = await journal.recordedUndoStep(index);

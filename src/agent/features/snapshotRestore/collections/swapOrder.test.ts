@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { makeRng } from '../../../../base/rng.ts';
+import { keptPrefix } from './journal.ts';
 import { FIRST_STEP, nextStep, type SwapFacts, type SwapStep } from './swapOrder.ts';
 
 interface World {
@@ -127,4 +128,14 @@ test('whatever happens between the steps, only a prepared and current copy is re
     if (steps.at(-1) === 'finish') expect(pending).toEqual([]);
   }
   expect(renames).toBeGreaterThan(1_000);
+});
+
+test('the example of README.md renames only the ordinary collection', () => {
+  const facts = world(3);
+  for (const viewOrTimeSeries of facts.copies.slice(1)) viewOrTimeSeries.target = undefined;
+  expect(play(facts).join(' ')).toBe(
+    'prepare awaitTransactions prepare awaitIndexBuilds catchUp markStart rename 0 finish',
+  );
+  const attempt = { name: 'belay.restoring.9f2c41d07ab35e68.c41e77a0', databases: ['shop'], isInAdmin: true };
+  expect(keptPrefix(attempt)).toBe('belay.replaced.9f2c41d07ab35e68.c41e77a0');
 });

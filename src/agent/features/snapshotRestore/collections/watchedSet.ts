@@ -88,12 +88,12 @@ export class WatchedSet {
       if (isBehind) behind.push(reader);
       if (isBehind === null || reader.position === undefined)
         this.#warn(
-          `the copy could not always be paced for ${nameOf(reader, space.name)}, whose backlog was unknown`,
+          `the copy could not always be paced for ${describeReader(reader, space.name)}, whose backlog was unknown`,
         );
     }
     return behind;
   }
 }
 
-export const nameOf = ({ id, kind }: OplogReader, replicaSet: string): string =>
+export const describeReader = ({ id, kind }: OplogReader, replicaSet: string): string =>
   kind === 'archive' ? `the oplog archive of ${replicaSet}` : `the secondary ${id}`;

@@ -35,11 +35,11 @@ export function commitStall(input: PlannerInput, replicaSet: string): string | n
   if (!witness?.config) return null;
   const voters = witness.config.members.filter(({ votes }) => votes === 1);
   const dataVoters = voters.filter(({ arbiterOnly }) => !arbiterOnly);
-  const nameOf = ({ host }: ConfigMember): string =>
+  const memberNameOf = ({ host }: ConfigMember): string =>
     views.find(({ member }) => memberHost(member) === host)?.member.name ?? host;
   const faulty = dataVoters.flatMap((row) => {
     const fault = faultOf(witness.peers.find(({ host }) => host === row.host));
-    return fault === null ? [] : { name: nameOf(row), fault };
+    return fault === null ? [] : { name: memberNameOf(row), fault };
   });
   if (dataVoters.length - faulty.length >= writeMajority(voters.length, dataVoters.length))
     return measuredWrites(views)?.kind === 'stalled' ? 'majority writes have stalled' : null;

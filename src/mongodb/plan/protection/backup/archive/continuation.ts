@@ -1,4 +1,8 @@
-/** After a restore, an undo or a fork, records on each destination where the data came from. New writes then need no new snapshot. */
+/**
+ * Plans the continuations: after a restore, an undo or a fork, each storage gets a file that says where the data came from, so that
+ * new writes can be restored without a new snapshot. Until every storage has one, the state keeps that knowledge as the data's
+ * *origin*. README.md in this folder has a worked example, and src/protocol/continuation.ts has the format.
+ */
 
 import { timestampOf } from '../../../../../base/oplogPosition.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
@@ -33,16 +37,20 @@ import { destinationFor, destinationNames } from '../destinations.ts';
 import { backedUpSets, backupState, isContinuous, withBackup } from '../state.ts';
 import type { BackupStep, DataOrigin } from '../types.ts';
 
-/** `spec.schedule` of a continuation. */
+/** The value of `spec.schedule` in the Backup that represents a continuation. */
 export const RESTORE_SCHEDULE = '@restore';
 
-/** The most attempts at a continuation on a storage that has a new snapshot. They are limited, because retention waits for the record. */
+/**
+ * After this many failures, a storage that has meanwhile got a new snapshot gets no continuation. The attempts must end, because
+ * retention keeps the old backups while a continuation is pending.
+ */
 const ATTEMPTS = 10;
 
+/** One step for each reachable storage that lacks the continuation. Every replica set needs a primary, which reports its link. */
 export function continuationSteps(input: PlannerInput): readonly BackupStep[] {
   const { origin } = backupState(input.state);
   const { earlierData } = input.state;
-  // The search for earlier data can still change the directory.
+  // While the storages are searched for the backups of an earlier database with this name, the directory can still change.
   if (!origin?.pending.length || (earlierData && earlierData.missing === undefined)) return [];
   const primaries = backedUpSets(input).map(({ name }) => primaryOf(viewsOfSet(input, name))?.member.name);
   if (!primaries.every((name) => name !== undefined)) return [];
@@ -58,7 +66,10 @@ function withoutPending(state: State, storage: string, obstacle?: string): State
   return withBackup(state, { origin: { ...origin, pending, ...(obstacle && { obstacle }) } });
 }
 
-/** Gives up the records that are no longer wanted, or that keep failing. */
+/**
+ * Forgets the origin once another restore has replaced the data, or the database has no recovery window any more. Also stops
+ * waiting for a storage that has left the spec, or on which the continuation keeps failing.
+ */
 export function trackOrigin(input: PlannerInput): State {
   const { state } = input;
   const { origin } = backupState(state);
@@ -96,15 +107,17 @@ export interface ContinuationInput {
 }
 
 /**
- * The continuation of this snapshot or continuation. Null unless the archive leads from this snapshot
- * or continuation to the data of each replica set.
+ * Builds a continuation on one *base*, which is a snapshot or an earlier continuation. The spans of an earlier continuation are
+ * copied, so that a restore never has to follow a chain. Returns null unless the archive of every replica set reaches from the base
+ * to the restored data without a gap.
  */
 function continuationFrom(
   { snapshot: base, restoreTo }: BackupInfo,
   { origin, listed, links, prefix }: ContinuationInput,
 ): Continuation | null {
   if (!base?.source.continuous || (base.cluster?.parts.length ?? 1) !== links.size) return null;
-  const relocated = <T extends object>({
+  // The base names directories as seen from its own. The new continuation may be in another, and omits only that one's name.
+  const withDirectoryName = <T extends object>({
     directory = directoryNameOf(origin.prefix),
     ...fields
   }: T & { directory?: string }) => ({
@@ -124,11 +137,11 @@ function continuationFrom(
     )
       return null;
     spans[archive] = [
-      ...[...(base.continues?.spans[archive] ?? []), span].map(relocated),
+      ...[...(base.continues?.spans[archive] ?? []), span].map(withDirectoryName),
       ...(bridge ? [bridge] : []),
     ];
   }
-  return { ...relocated(base.continues ?? { snapshot: base.name, snapshotTime: restoreTo }), spans };
+  return { ...withDirectoryName(base.continues ?? { snapshot: base.name, snapshotTime: restoreTo }), spans };
 }
 
 /**
@@ -137,7 +150,10 @@ function continuationFrom(
  */
 const NO_FILES = { id: '0'.repeat(64), addedBytes: 0, lockedMillis: 0 } as const;
 
-/** The metadata of a continuation. It prefers the backup that was restored, and then the newest. Null if no backup leads to the data. */
+/**
+ * The content of a continuation's file. Its base is the backup that was restored if that is usable, and otherwise the newest
+ * one from which the archive reaches the data. Returns null if there is no such backup.
+ */
 export function continuationMetadata(input: ContinuationInput): SnapshotMetadata | null {
   const { origin, listed, links, source, version, now } = input;
   const isRestored = ({ name }: BackupInfo): number => Number(name === origin.backup);

@@ -8,7 +8,7 @@ import { rangeEndOf } from '../catalog/ranges.ts';
 import { timeText } from '../catalog/restorePoints.ts';
 import { expiredBackups } from '../catalog/retention.ts';
 import { goalSteps } from '../goals.ts';
-import { unsealedWarnings } from './forks.ts';
+import { unsealedStorageWarnings } from './forks.ts';
 
 /** `orders-2` was left out a minute after the backup `before`, whose range reaches a minute further. */
 function forked(policy: ConstructorParameters<typeof BackupFixture>[0] = {}): {
@@ -66,10 +66,10 @@ test('QRM-12 a storage that cannot get the record is reported until it returns',
   const { db } = forked();
   db.storage = { problem: { reason: 'StorageUnavailable', message: 'timed out' } };
   db.perform();
-  expect(unsealedWarnings(db.scene())).toMatchObject([{ code: 'StorageNotFenced' }]);
+  expect(unsealedStorageWarnings(db.scene())).toMatchObject([{ code: 'StorageNotFenced' }]);
   db.storage = {};
   db.perform();
-  expect(unsealedWarnings(db.scene())).toEqual([]);
+  expect(unsealedStorageWarnings(db.scene())).toEqual([]);
 });
 
 test('the old directory expires when the new one has all that the schedule keeps', () => {
