@@ -54,7 +54,7 @@ export interface ApiDeps {
   readonly storages: Storages;
   /** Owns the work that outlasts the request that began it. */
   readonly work: WorkGroup;
-  readonly tasks: RepeatedTasks;
+  readonly backgroundTasks: RepeatedTasks;
   readonly releases?: Pick<Releases, 'known' | 'failure'>;
   readonly clock: Clock;
   readonly log: Log;

@@ -19,7 +19,11 @@ export interface CertificateFiles {
 
 /** Throws `Usage` for an unusable pair. Later, an unusable pair is logged and the previous one stays in use. */
 export async function suppliedCertificate(
-  { clock, tasks, log }: { readonly clock: Clock; readonly tasks: RepeatedTasks; readonly log: Log },
+  {
+    clock,
+    backgroundTasks,
+    log,
+  }: { readonly clock: Clock; readonly backgroundTasks: RepeatedTasks; readonly log: Log },
   files: CertificateFiles,
 ): Promise<ListenerCertificate> {
   const first = await readPair(files);
@@ -36,7 +40,7 @@ export async function suppliedCertificate(
       log.info('reloaded the API certificate', { file: files.certFile });
     };
     return reloadFiles(
-      { tasks, log },
+      { backgroundTasks, log },
       'the API keeps its previous certificate',
       () => readPair(files),
       apply,

@@ -58,6 +58,6 @@ export function startBackgroundWork(
 export function startHousekeeping(
   plane: Core & Databases & { readonly pods: Pods; readonly outdated: OutdatedStatuses },
 ): void {
-  const { tasks, caRotation, releases, pods, outdated } = plane;
-  for (const part of [caRotation, releases, pods, outdated]) part.addTasks(tasks);
+  const { backgroundTasks, caRotation, releases, pods, outdated } = plane;
+  for (const part of [caRotation, releases, pods, outdated]) part.addTasks(backgroundTasks);
 }

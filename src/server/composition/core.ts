@@ -33,7 +33,7 @@ const KINDS: readonly string[] = [
 export interface Core extends StoredState {
   readonly engine: Engine;
   readonly informer: Engine['informer'];
-  readonly tasks: Engine['tasks'];
+  readonly backgroundTasks: Engine['tasks'];
   readonly databaseCas: StoredDatabaseCas;
   readonly agents: AgentServer;
   /** Where agents connect, `https://host:port`. */
@@ -95,7 +95,7 @@ export async function openCore(
     ...state,
     engine,
     informer,
-    tasks: engine.tasks,
+    backgroundTasks: engine.tasks,
     databaseCas,
     agents,
     agentUrls: listener.urls,

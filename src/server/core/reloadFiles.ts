@@ -9,14 +9,14 @@ const RELOAD_EVERY: Millis = 10 * SECOND;
 
 /** Reads and applies until the returned function is called. Each new failure is logged once, as `warning`. */
 export function reloadFiles<T>(
-  { tasks, log }: { readonly tasks: RepeatedTasks; readonly log: Log },
+  { backgroundTasks, log }: { readonly backgroundTasks: RepeatedTasks; readonly log: Log },
   warning: string,
   read: () => Promise<T>,
   apply: (content: T) => void | Promise<void>,
 ): () => void {
   let reported = '';
   let stopped = false;
-  const stop = tasks.repeat('files', RELOAD_EVERY, async () => {
+  const stop = backgroundTasks.repeat('files', RELOAD_EVERY, async () => {
     try {
       const content = await read();
       if (!stopped) await apply(content);

@@ -277,7 +277,7 @@ interface Housekeeping {
 async function openReleases(core: Core, options: object): Promise<Releases> {
   const releases = new Releases({ ...core, dataDir: '', location: undefined, changed() {}, ...options });
   await releases.open();
-  releases.addTasks(core.tasks);
+  releases.addTasks(core.backgroundTasks);
   return releases;
 }
 
@@ -299,7 +299,7 @@ const HOUSEKEEPING: readonly Housekeeping[] = [
         },
       } as never);
       onTestFinished(() => rotation.close());
-      rotation.addTasks(core.tasks);
+      rotation.addTasks(core.backgroundTasks);
       return () => isRenewed;
     },
   },
@@ -353,7 +353,7 @@ const HOUSEKEEPING: readonly Housekeeping[] = [
         agents: Object.assign(Object.create(core.agents), { host }),
       } as never);
       onTestFinished(() => pods.close());
-      pods.addTasks(core.tasks);
+      pods.addTasks(core.backgroundTasks);
       if ((await core.store.get(key)) === null)
         await core.store.create({ ...key, labels: { [PROJECT_LABEL]: 'project' }, spec: {} });
       return async () => (await core.store.get(key)) === null;
@@ -361,7 +361,7 @@ const HOUSEKEEPING: readonly Housekeeping[] = [
   },
   {
     task: 'outdated statuses',
-    add: async ({ informer, clock, tasks }, read) => {
+    add: async ({ informer, clock, backgroundTasks }, read) => {
       const engine = {
         informer,
         leases: { renewals: 0 },
@@ -371,7 +371,7 @@ const HOUSEKEEPING: readonly Housekeeping[] = [
         },
       };
       const outdated = new OutdatedStatuses(engine as never, clock);
-      outdated.addTasks(tasks);
+      outdated.addTasks(backgroundTasks);
       return () => outdated.objects('MongoDB').length > 0;
     },
   },

@@ -102,7 +102,7 @@ export async function makeApi(
     ...currentObjects(rig.store, objects, control.provider.archiveEnds, outdated),
     storages: control.provider.storages,
     work: new WorkGroup(log),
-    tasks,
+    backgroundTasks: tasks,
     secrets: control.secrets,
     releases: rig.releases,
     masterKey: masterKeyFrom(new Uint8Array(32)),

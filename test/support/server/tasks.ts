@@ -105,7 +105,7 @@ export async function makeTaskRig(names: readonly string[]) {
         ...deps,
         store,
         engine,
-        tasks: engine.tasks,
+        backgroundTasks: engine.tasks,
         informer,
         provider,
         ca,

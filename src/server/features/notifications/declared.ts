@@ -31,7 +31,7 @@ import {
   urlProblem,
 } from './settings.ts';
 
-type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock' | 'log' | 'audit' | 'tasks'>;
+type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock' | 'log' | 'audit' | 'backgroundTasks'>;
 
 const FIELDS = SETTINGS.extend({
   urlFile: z.string().min(1).optional(),
