@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { sql } from 'kysely';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import manifest from '../../package.json' with { type: 'json' };
 import { scratch } from '../../test/support/agent/scratch.ts';
 import { token } from '../../test/support/store/bench.ts';
 import { ManualClock } from '../../test/support/store/clock.ts';
@@ -27,6 +28,10 @@ async function open(url: string) {
   onTestFinished(() => store.close());
   return store;
 }
+
+test('the last step belongs to this release', () => {
+  expect(MIGRATIONS.at(-1)?.what).toContain(manifest.version.replace(/\d+$/, ''));
+});
 
 function migrationTests(urlOf: (name: string) => string): void {
   test.each([1, 2])(

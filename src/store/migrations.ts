@@ -58,7 +58,10 @@ async function versionOf(tx: Tx): Promise<number> {
   return rows[0]?.version ?? 0;
 }
 
-/** The steps of this program. */
+/**
+ * The steps of this program. Each release ends with a step of its own, also if no table changes, because only an outdated schema
+ * makes the upgrade check the agents, and only a newer one keeps the previous release from misreading new objects.
+ */
 export const MIGRATIONS: readonly Migration[] = [
   { version: 1, what: 'objects, engine, secrets and tokens', up: createEverything },
   { version: 2, what: 'how long steps were held back', up: addHeldBack },
@@ -67,6 +70,7 @@ export const MIGRATIONS: readonly Migration[] = [
   { version: 5, what: 'incidents and the times of repeated events', up: addIncidents },
   { version: 6, what: 'metric history', up: addMetricBlocks },
   { version: 7, what: 'objects, states and audit records in the form of 0.8.0', up: rewriteRecords },
+  { version: 8, what: 'operations, restores and states of 0.9.0', up: async () => {} },
 ];
 
 async function rewriteRecords(tx: Tx, types: ColumnTypes): Promise<void> {

@@ -42,8 +42,9 @@ async function earlierInstallation(hosts: readonly string[], lost: readonly stri
   await plane.close();
   const file = new SqliteDatabase(storeUrl);
   onTestFinished(() => void file.close());
+  file.exec(`update belay_schema set version = ${schema}`);
   if (schema === 6) {
-    file.exec('update belay_schema set version = 6; alter table objects drop column results');
+    file.exec('alter table objects drop column results');
     file.exec('alter table audit drop column regarding');
   }
   return {
@@ -72,29 +73,33 @@ async function earlierInstallation(hosts: readonly string[], lost: readonly stri
   };
 }
 
-test('an old agent stops the upgrade before the store changes, until that agent is upgraded', async () => {
-  const { options, schema, content, startAgent } = await earlierInstallation(['db1', 'db2']);
-  const before = content();
-  startAgent('db1', '0.8.0');
-  const old = startAgent('db2', '0.7.0');
-  await expect(openControlPlane(options)).rejects.toMatchObject({
-    code: 'AgentsTooOld',
-    message: expect.stringContaining('1 agent older than 0.8.0 without a control plane: db2 (0.7.0).'),
-    fix: expect.stringContaining('belay setup agent'),
-  });
-  expect(content() === before).toBe(true);
-  old.close();
-  startAgent('db2', '0.9.0');
-  await (await openControlPlane(options)).close();
-  expect(schema()).toBe(7);
-}, 30_000);
+test.each([6, 7])(
+  'an old agent stops the upgrade of schema %i before the store changes, until that agent is upgraded',
+  async (version) => {
+    const { options, schema, content, startAgent } = await earlierInstallation(['db1', 'db2'], [], version);
+    const before = content();
+    startAgent('db1', '0.8.0');
+    const old = startAgent('db2', '0.7.0');
+    await expect(openControlPlane(options)).rejects.toMatchObject({
+      code: 'AgentsTooOld',
+      message: expect.stringContaining('1 agent older than 0.8.0 without a control plane: db2 (0.7.0).'),
+      fix: expect.stringContaining('belay setup agent'),
+    });
+    expect(content() === before).toBe(true);
+    old.close();
+    startAgent('db2', '0.9.0');
+    await (await openControlPlane(options)).close();
+    expect(schema()).toBe(8);
+  },
+  30_000,
+);
 
 test("the upgrade waits neither for the control plane's own agent nor for a lost host", async () => {
   const { options, schema, startAgent } = await earlierInstallation(['local', 'gone', 'db1'], ['gone']);
   startAgent('gone', '0.5.0');
   startAgent('db1', '0.8.0');
   await (await openControlPlane({ ...options, ownHost: 'local' })).close();
-  expect(schema()).toBe(7);
+  expect(schema()).toBe(8);
 }, 30_000);
 
 test('a silent host passes after the wait, with a warning', async () => {
@@ -129,6 +134,7 @@ test.each([
     'Restore back',
   ],
   ['a swap', 6, SWAP, 'a restore of collections'],
+  ['a swap', 7, SWAP, 'a restore of collections'],
 ])(
   '%s stops the upgrade of schema %i before the agents are asked',
   async (_, version, state, work) => {
@@ -148,7 +154,7 @@ test.each([
 test.each([
   ['a later restore', 6, { restore: { active: RESTORE } }],
   ['a restore of 0.2.0 that has ended', 6, { restore: { ended: [RESTORE_OF_0_2] } }],
-  ['a swap', 7, SWAP],
+  ['a swap', 8, SWAP],
 ])('%s does not stop the start on schema %i', async (_, version, state) => {
   const { options, setState } = await earlierInstallation([], [], version);
   setState(state);

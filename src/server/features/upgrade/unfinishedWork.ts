@@ -9,7 +9,7 @@ const LISTED = 5;
 
 /**
  * The work in a database's state that this release cannot finish, or null. A restore of 0.2.0 lacks two fields that every later
- * one has. A state does not say which release began a restore of collections, so any counts in a store from before 0.8.0.
+ * one has. A state does not say which release began a restore of collections, so any counts in the store of an earlier release.
  */
 function unfinishedWorkIn({ restore, collectionRestore }: State, isOldStore: boolean): string | null {
   const active = restore?.active;
@@ -18,7 +18,7 @@ function unfinishedWorkIn({ restore, collectionRestore }: State, isOldStore: boo
   return isOldStore && collectionRestore?.active !== undefined ? 'a restore of collections' : null;
 }
 
-/** Throws `UnfinishedWork`, and writes nothing. `isOutdated` means that a release before 0.8.0 wrote the store. */
+/** Throws `UnfinishedWork`, and writes nothing. `isOutdated` means that an earlier release wrote the store. */
 export async function refuseUnfinishedWork(store: Store & { readonly isOutdated: boolean }): Promise<void> {
   const unfinished: string[] = [];
   for (const { metadata } of await listAll(store, 'MongoDB')) {
