@@ -23,7 +23,7 @@ const CONTAINER = 'mongodb-enterprise-database';
 let belay: Installation;
 let ca: TestCertificate;
 
-/** backup.test.ts, x509.test.ts, adopt.test.ts, migration.test.ts, archive.test.ts, patches.test.ts, parallel-shards.test.ts and sites.test.ts check these. */
+/** backup.test.ts, x509.test.ts, adopt.test.ts, migration.test.ts, archive.test.ts, patches.test.ts, sites.test.ts and the operator's rollout.test.ts check these. */
 const checked = new Set([
   ...['backup', 'dataSource'],
   'security.authentication.internalCluster',
@@ -303,6 +303,11 @@ describe('B2.2 B2.6 a running member that is changed', () => {
     await change('db', { maintenance: null });
     expect(await minutes()).toBe(35);
   });
+  field('acceptLoss', async () => {
+    await change('db', { deletionProtection: true });
+    await expect(change('db', { deletionProtection: null })).rejects.toThrow('loses the protection');
+    await change('db', { deletionProtection: null, acceptLoss: ['protection'] });
+  });
   field('security.tls.mode', async () => {
     const names = [fqdn('db-0.db-svc'), fqdn('db-0-svc-external')];
     await belay.apply(secretOf('db-cert', await tlsFiles(ca, { names })));
@@ -456,6 +461,7 @@ describe('pods that this cluster cannot run', () => {
       mongodb('claims', {
         members: 1,
         clusterDomain: 'other.test',
+        maintenance: { evictAfter: '7m' },
         statefulSet: { spec: { serviceName: 'named' } },
         podSpec: {
           podTemplate,
@@ -491,6 +497,11 @@ describe('pods that this cluster cannot run', () => {
       });
     },
   );
+  field('maintenance.evictAfter', async () => {
+    expect((await get('pod/claims-0')).spec.tolerations).toContainEqual(
+      expect.objectContaining({ key: 'node.kubernetes.io/unreachable', tolerationSeconds: 420 }),
+    );
+  });
   field('cloudManager externalAccess.externalDomain persistent', async () => {
     expect(await hostnameOf('memory-0')).toBe('$(POD_NAME).example.com');
     expect((await get('pod/memory-0')).spec.volumes).toContainEqual({ name: 'data', emptyDir: {} });

@@ -34,6 +34,8 @@ const REFUSED = [
   /^(podSpec|configSrvPodSpec|shardPodSpec|shardSpecificPodSpec\[0\]|shardOverrides\[0\]\.podSpec)\.persistence\.(single|multiple\.data)\./,
   /^(replicaSetName|adoption|migration)$/,
   /arbiterOnly$|^topology=MultiCluster$|^configSrv.*secondaryDelaySecs$/,
+  // Without TLS, this protection would have no effect.
+  /\.internalCluster$/,
   // These exclude a field that is already set.
   /^cloudManager\.|\.resource\.cluster=/,
 ];
@@ -138,6 +140,11 @@ async function applyAndRevert(
       expect.soft(status?.['phase'], `${field}: ${status?.['message']}`).not.toBe('Failed');
     if (visible) expect.soft(await generatedObjects(db), `${field} has an effect`).not.toEqual(first);
 
+    // A protection that is merely omitted is refused.
+    if (field === 'deletionProtection') {
+      await kube.patch(created, { spec: { deletionProtection: false } });
+      await reconciled(name);
+    }
     await kube.patch(created, { spec: revertOf(patch, created.spec) });
     await reconciled(name);
     const last = await poll(

@@ -104,9 +104,10 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
 const COMPANIONS: readonly (readonly [RegExp, Loose])[] = [
   [/Horizons$|\.tls\.|ClientTLS/, { security: { certsSecretPrefix: 'prod', tls: { enabled: true } } }],
   [
-    /^backup\.(recoveryWindow|archiveInterval|copies|proof)$/,
+    /^backup\.(recoveryWindow|archiveInterval|copies|proof|maxRestoreTime)$/,
     { backup: { storage: 's3', recoveryWindow: '7d' } },
   ],
+  [/^backup\.(?!mode=(disabled|terminated)|enabled)/, { backup: { storage: 's3' } }],
 ];
 
 const sampleAt = (at: Path): unknown =>
