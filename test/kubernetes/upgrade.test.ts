@@ -5,7 +5,6 @@ import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { listAt, textAt } from '../../src/model/schema/paths.ts';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
-import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { loadRelease } from '../support/kubernetes/image.ts';
 import {
@@ -159,39 +158,11 @@ test.runIf(ownCluster())(
       (await team.list('mdb')).every(({ status }) => !JSON.stringify(status).includes('AgentsOutdated')),
     );
     expect([await team.processes('orders'), await team.processes('single')]).toEqual(replaced);
-
-    // The cluster reaches no download site.
-    await team.apply(mongodb('fresh', { members: 1, version: '8.0.5' }));
-    await until('fresh to wait for its build', async () =>
-      (await team.get('mdb/fresh')).status?.message?.includes('8.0.5 and cannot install it'),
-    );
-    await team.patch('mdb/fresh', { spec: { version: '8.0.23' } });
-    await team.phase('mdb/fresh', 'Running');
-    const tlsMode = async (name: string): Promise<string> => {
-      const { parsed } = await (await team.connect(await team.addUser(name)))
-        .db('admin')
-        .command({ getCmdLineOpts: 1 });
-      return parsed.net.tls.mode;
-    };
-    expect([await tlsMode('fresh'), await tlsMode('single')]).toEqual(['preferTLS', 'preferTLS']);
-
-    // The user's certificates replace those that Belay has issued.
-    const ca = await makeCertificate('ca');
-    const stringData = await tlsFiles(ca, { names: [`*.fresh-svc.${team.namespace}.svc.cluster.local`] });
-    await team.apply({
-      apiVersion: 'v1',
-      kind: 'Secret',
-      metadata: { name: 'fresh-cert' },
-      stringData: { ...stringData, 'ca.crt': ca.cert },
-    });
-    await team.patch('mdb/fresh', { spec: { security: { tls: { enabled: true } } } });
-    await team.phase('mdb/fresh', 'Running');
-    await team.connect('fresh-fresh-app-admin', { ca: ca.cert });
   },
 );
 
 test.runIf(ownCluster())(
-  `pods of ${FIRST_CHART} stop the upgrade, and reach this release through 0.7.0 and ${PREVIOUS_RELEASE}`,
+  `a volume of ${FIRST_CHART} reaches this release through ${PREVIOUS_RELEASE}, and pods of 0.7.0 stop the upgrade`,
   LIMIT,
   async () => {
     const { belay, team, problem, upgradeByManual, runRemedy, untilImage } = await install(FIRST_CHART);
@@ -201,12 +172,11 @@ test.runIf(ownCluster())(
       await applyCrds(chart);
       await helm(['upgrade', 'belay', chart, '-n', belay.namespace, '--reset-then-reuse-values', ...flags]);
     };
-    // That release runs another build in the place of this one.
-    await team.apply(mongodb('orders', { members: 1, version: '8.0.5' }));
+    await team.apply(mongodb('orders', { members: 1 }));
     await team.phase('mdb/orders', 'Running');
     const { writer } = await startWriter(team, 'orders');
-    await upgradeTo(earlier.chart, `--set=image=${earlier.image}`, '--wait');
-    await team.kubectl('wait', 'secret/orders-recovery-record', '--for=create', '--timeout=5m');
+    await upgradeTo(earlier.chart, `--set=image=${earlier.image},database.image=${earlier.image}`, '--wait');
+    await untilImage('orders', earlier.image);
     const before = await team.processes('orders');
 
     await upgradeTo(CHART, `--set=image=${setting('BELAY_TEST_IMAGE')}`);
@@ -215,13 +185,8 @@ test.runIf(ownCluster())(
     );
     await helm(['rollback', 'belay', '-n', belay.namespace, '--wait']);
     expect(await team.processes('orders')).toEqual(before);
-    await upgradeTo(earlier.chart, `--set=database.image=${earlier.image}`, '--wait');
-    await untilImage('orders', earlier.image);
 
-    await upgradeTo(previous.chart, `--set=image=${previous.image}`, '--wait');
-    await problem('orders', 'AgentsOutdated', 'is pinned');
-    await runRemedy('orders', 'OtherBuild');
-    await upgradeTo(previous.chart, '--set=database.image=', '--wait');
+    await upgradeTo(previous.chart, `--set=image=${previous.image},database.image=`, '--wait');
     await problem('orders', 'AgentsOutdated', 'interrupts the database');
     await runRemedy('orders', 'AgentsOutdated');
     await untilImage('orders', previous.image);

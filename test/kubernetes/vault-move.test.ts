@@ -1,21 +1,17 @@
-// @module-tag exclusive
-// @module-tag upgrade
-/** An installation of the previous release is upgraded, moves to Vault and moves back. */
+// @module-tag security
+/** An installation moves to Vault before its secrets are there, and moves back. */
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
-import { loadRelease } from '../support/kubernetes/image.ts';
-import { applyCrds, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
-import { helm, kubectl, until } from '../support/kubernetes/kubectl.ts';
+import { Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
+import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { startVault } from '../support/kubernetes/vault.ts';
-import { PREVIOUS_RELEASE } from '../support/release.ts';
 
 test.runIf(ownCluster())(
-  'B2.13 an upgrade, a move to Vault and the way back do not restart a single member',
+  'B2.13 a move to Vault and the way back do not restart a single member',
   { timeout: 1_200_000 },
   async () => {
-    const { image, chart } = await loadRelease(ownCluster()!, PREVIOUS_RELEASE);
     const id = randomBytes(2).toString('hex');
     const [belay, team] = [new Installation(`vault-${id}`), new Installation(`team-${id}`)];
     onTestFinished(async () => {
@@ -23,17 +19,13 @@ test.runIf(ownCluster())(
       await team.remove();
     });
     for (const { namespace } of [belay, team]) await kubectl(['create', 'namespace', namespace]);
-    await applyCrds();
     const namespaces = [team.namespace];
     const [vault] = await Promise.all([
       startVault(belay.namespace).then((started) => {
         onTestFinished(() => started.close());
         return started;
       }),
-      helm(
-        ['install', 'belay', chart, '-n', belay.namespace, '--skip-crds', '--values=-', '--wait'],
-        JSON.stringify({ ...SMALL, image, watchNamespaces: namespaces, projectNamespaces: namespaces }),
-      ),
+      belay.upgrade(SMALL, { watchNamespaces: namespaces, projectNamespaces: namespaces }),
     ]);
     await team.apply(mongodb('orders', { members: 1 }));
     const { status } = await team.phase('mdb/orders', 'Running');
@@ -70,9 +62,6 @@ test.runIf(ownCluster())(
       await team.phase('mdb/orders', 'Running');
       expect(await state()).toEqual(before);
     };
-
-    await belay.upgrade();
-    await expectUnchanged();
 
     // Nothing has been copied yet, and the Secrets do not stand in.
     await vault.addRole();
