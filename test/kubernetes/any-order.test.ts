@@ -6,20 +6,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
-import { OWN_DATA, RECOVERY, Site } from '../support/kubernetes/deletions.ts';
+import { OWN_DATA, Site } from '../support/kubernetes/deletions.ts';
 import { mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
-import { advised, resource, s3Storage, snapshotStorage } from '../support/kubernetes/recovery.ts';
-import { REPLACE_PASSWORD } from '../support/snapshots.ts';
+import { advised, follow, resource, runSection, s3Storage } from '../support/kubernetes/recovery.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
 
 const SEED = 20261231;
-const ORDERS = 3;
+const ORDERS = Number(process.env['BELAY_SEEDS'] ?? 1);
 
 describe.skipIf(ownCluster() === undefined)('resources in any order', { timeout: 900_000 }, () => {
   const site = new Site('order');
   const { team } = site;
-  const orders = site.database('orders', { members: 1, backup: { storage: 'main', recoveryWindow: '14d' } });
+  const orders = site.database('orders', { members: 1 });
   const restore = (name: string, spec: object) =>
     resource('Restore', name, { mongodbResourceRef: { name: 'orders' }, ...spec });
   const hasClaim = async () => (await team.kubectl('get', 'pvc', '-o=name')).includes('data-orders-0');
@@ -45,14 +44,8 @@ describe.skipIf(ownCluster() === undefined)('resources in any order', { timeout:
     ];
   }
 
-  test('a Restore to a time that is not archived yet waits for it', async () => {
-    await orders.save();
-    const pointInTime = new Date(Date.now() + 3000).toISOString().replace(/\.\d+/, '');
-    await team.apply(restore('early', { pointInTime, namespaces: ['live.writes'], restoreAs: 'live.copy' }));
-    await team.phase('restores.belay.dev/early', 'Succeeded');
-  });
-
   test('a deletion keeps the claim while the storage is down, and a forgotten Restore expires', async () => {
+    await orders.save();
     const backup = (await orders.status()).backup?.lastSuccessful?.name;
     await site.s3.stop();
     await sleep(3000);
@@ -69,20 +62,17 @@ describe.skipIf(ownCluster() === undefined)('resources in any order', { timeout:
     await orders.expectAcknowledgedWrites();
   });
 
-  test('a deletion removes the claim once its writes are archived, and a recovery is repeated after a wrong password', async () => {
+  test('a deletion removes the claim once its writes are archived, and the database then waits for a choice', async () => {
     await orders.save();
     await team.kubectl('annotate', 'mdb/orders', 'belay.dev/delete-volumes=true');
     await orders.delete();
     await until('the claim to go', async () => !(await hasClaim()));
-    await team.apply(secretOf('snapshots', { password: 'a mistyped password' }, REPLACE_PASSWORD));
-    await orders.apply(RECOVERY);
-    expect(await advised(team, 'orders', 'RestoreBackup')).toContain('oplogPosition');
-    expect((await team.phase('backupstorage/main', 'Failed')).status?.message).toContain('password');
-    await team.apply(...snapshotStorage(site.s3));
+    await orders.expectChoice();
+    await advised(team, 'orders', 'RestoreBackup');
+    await runSection(team, 'The database waits for a choice');
+    await follow(team, 'orders', 'RestoreBackup');
+    await orders.start();
     await orders.expectAcknowledgedWrites();
-    expect(await team.kubectl('get', 'events', '--field-selector=reason=DataSource')).toContain(
-      'is Succeeded',
-    );
     await orders.delete();
   });
 

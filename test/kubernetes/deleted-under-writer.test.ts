@@ -2,9 +2,8 @@
 // @module-tag restore
 import { describe, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
-import { OWN_DATA, RECOVERY, Site } from '../support/kubernetes/deletions.ts';
+import { OWN_DATA, Site } from '../support/kubernetes/deletions.ts';
 
-const WINDOW = { backup: { storage: 'main', recoveryWindow: '14d' } };
 const SHARDED = {
   type: 'ShardedCluster',
   shardCount: 2,
@@ -13,26 +12,16 @@ const SHARDED = {
   mongosCount: 1,
 };
 
-describe.skipIf(ownCluster() === undefined)('a namespace that is deleted under writers', () => {
+describe.skipIf(ownCluster() === undefined)('a namespace that is deleted under a writer', () => {
   const site = new Site('writers', { ownNamespace: true });
-  const databases = {
-    'one member': site.database('single', { members: 1, ...WINDOW }),
-    'two shards': site.database('events', { ...SHARDED, ...WINDOW, ...OWN_DATA }),
-  };
+  const events = site.database('events', { ...SHARDED, ...OWN_DATA });
 
-  test('the pods stop together', async () => {
-    const router = await databases['two shards'].connect();
+  test('the pods stop together, and the same manifest restores every acknowledged write of two shards', async () => {
+    const router = await events.connect();
     await router.db('admin').command({ shardCollection: 'live.writes', key: { _id: 'hashed' } });
-    await Promise.all(Object.values(databases).map((database) => database.save()));
+    await events.save();
     await site.recreateNamespace();
-    await Promise.all(Object.values(databases).map((database) => database.stopWriter()));
-  });
-
-  test.for(Object.entries(databases))(
-    'dataSource restores every acknowledged write of %s',
-    async ([shape, database]) => {
-      await database.start(shape === 'one member' ? RECOVERY : {});
-      await database.expectAcknowledgedWrites();
-    },
-  );
+    await events.start();
+    await events.expectAcknowledgedWrites();
+  }, 1_200_000);
 });

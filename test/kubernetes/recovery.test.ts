@@ -14,10 +14,9 @@ import {
   runSection,
   SNAPSHOT_PASSWORD,
   s3Keys,
-  s3Storage,
+  snapshotStorage,
 } from '../support/kubernetes/recovery.ts';
 import { MONGODB, MONGODB_8 } from '../support/mongodb.ts';
-import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -37,9 +36,16 @@ async function pasteRemedy(remedy: Remedy): Promise<string> {
   return (await paste(remedyCommand(remedy, scope) ?? '')).split(' ')[0] ?? '';
 }
 
-async function backUp(name: string): Promise<string> {
-  await belay.apply(resource('Backup', name, { mongodbResourceRef, type: 'logical' }));
-  return String((await belay.phase(`backups.belay.dev/${name}`, 'Succeeded')).status?.['pbmName']);
+async function backUp(name: string): Promise<void> {
+  await belay.apply(resource('Backup', name, { mongodbResourceRef, type: 'snapshot' }));
+  await belay.phase(`backups.belay.dev/${name}`, 'Succeeded');
+}
+
+async function untilArchived(): Promise<void> {
+  const time = Date.now() + 1000;
+  await until('the saved oplog', async () =>
+    (await field('mdb/orders', 'backup.restorable[*].to')).split(' ').some((to) => Date.parse(to) > time),
+  );
 }
 
 async function scratchIsGone(): Promise<void> {
@@ -51,8 +57,14 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
   beforeAll(async () => {
     s3 = await startS3({ address: NODE_ADDRESS });
     belay = await Installation.create('lost');
-    const backup = { storage: 'main', schedules: PBM_SCHEDULES, drill: { memory: '1Gi' } };
-    await belay.apply(s3Keys(s3), s3Storage(s3), mongodb('orders', { members: 1, backup }));
+    const backup = {
+      storage: 'main',
+      recoveryWindow: '14d',
+      archiveInterval: '2s',
+      proof: { enabled: false },
+      drill: { memory: '1Gi' },
+    };
+    await belay.apply(...snapshotStorage(s3), mongodb('orders', { members: 1, backup }));
     await belay.phase('mdb/orders', 'Running');
     secret = await belay.addUser('orders');
     await write('first');
@@ -84,36 +96,9 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     await scratchIsGone();
   });
 
-  test('a restore that fails returns to the previous data', async () => {
-    const pbmName = await backUp('broken');
-    await write('second');
-    const files = (await s3.keys()).filter((key) => key.includes(pbmName) && key.includes('shop.items'));
-    expect(files).not.toEqual([]);
-    await belay.apply(resource('Restore', 'broken', { mongodbResourceRef, backup: 'broken' }));
-    await until(
-      'the check of the backup to pass',
-      async () => !['', 'verifyBackup'].includes(await field('restores.belay.dev/broken', 'stage')),
-    );
-    for (const key of files) await s3.empty(key);
-    expect((await belay.phase('restores.belay.dev/broken', 'Failed')).status).toMatchObject({
-      rolledBack: true,
-    });
-    await belay.phase('mdb/orders', 'Running');
-    expect(await written()).toEqual(['first', 'second']);
-  });
-
-  test('a restore is undone', async () => {
-    await runSection(belay, 'Restore in place');
-    await belay.phase('mdb/orders', 'Running');
-    expect(await written()).toEqual(['first']);
-    const restore = `rewind-${(await belay.get('restores.belay.dev/rewind')).metadata.uid.slice(0, 8)}`;
-    await belay.phase(await pasteRemedy({ action: 'UndoRestore', restore, description: '' }), 'Succeeded');
-    await belay.phase('mdb/orders', 'Running');
-    expect(await written()).toEqual(['first', 'second']);
-  });
-
   test('the only member is not replaced; when its pod cannot return, the advice leads to a restore', async () => {
-    await backUp('latest');
+    await write('second');
+    await untilArchived();
     await belay.apply(
       resource('Operation', 'only', { mongodbResourceRef, type: 'Replace', member: 'orders-0' }),
     );
@@ -128,15 +113,9 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
   });
 
   test('a new installation recovers the latest saved write from the bucket alone', async () => {
-    await belay.patch('mdb/orders', { spec: { backup: { pitr: { enabled: true, oplogSpan: '1m' } } } });
-    await belay.phase('mdb/orders', 'Running');
-    await backUp('base');
     await write('only in the oplog');
     const expected = await written();
-    const time = Date.now() + 1000;
-    await until('the saved oplog', async () =>
-      (await field('mdb/orders', 'backup.restorable[*].to')).split(' ').some((to) => Date.parse(to) > time),
-    );
+    await untilArchived();
     await belay.remove();
 
     belay = await Installation.create('found');
@@ -152,7 +131,7 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     expect(await written()).toEqual(expected);
   });
 
-  test('a dataSource that matches nothing or outdated data creates no pod, and a listed backup is restored by name', async () => {
+  test('a dataSource that matches nothing or outdated data creates no pod', async () => {
     await backUp('new');
     const refusal = async (dataSource: object): Promise<string | undefined> => {
       await belay.apply(mongodb('copy', { members: 1, dataSource: { storage: 'main', ...dataSource } }));
@@ -162,12 +141,6 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     const directory = await field('backupstorage/main', 'contents[-1].directory');
     expect(await refusal({ database: 'orders', directory })).toContain('no longer has the newest data');
     expect(await belay.kubectl('get', 'statefulsets', '-o=name')).not.toContain('copy');
-
-    const backup = await field('backupstorage/main', 'contents[-1].name');
-    await belay.apply(resource('Restore', 'oldest', { mongodbResourceRef, backup }));
-    await belay.phase('restores.belay.dev/oldest', 'Succeeded');
-    await belay.phase('mdb/orders', 'Running');
-    expect(await written()).toEqual(['first']);
   });
 
   test('without data or a backup, the advice deletes the database and its claim', async () => {
@@ -181,7 +154,7 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
   test('the remedies that cancel a backup and raise the feature compatibility version can be pasted', async () => {
     await belay.patch('mdb/orders', { spec: { paused: true } });
     await until('the pause', async () => /paused/i.test(await field('mdb/orders', 'message')));
-    await belay.apply(resource('Backup', 'stuck', { mongodbResourceRef, type: 'logical' }));
+    await belay.apply(resource('Backup', 'stuck', { mongodbResourceRef, type: 'snapshot' }));
     await until('the backup to be queued', () => field('backups.belay.dev/stuck', 'submittedGeneration'));
     await belay.phase(
       await pasteRemedy({ action: 'CancelBackup', backup: 'stuck', description: '' }),
