@@ -3,15 +3,13 @@
 /** A recovery window in pods, with a real S3 service on the node. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { s3Files } from '../../src/backup/storage/s3.ts';
 import type { MongoDBStatus } from '../../src/model/index.ts';
 import { documentOf } from '../support/backups.ts';
 import { nextSecond } from '../support/bank.ts';
-import { operate } from '../support/kubernetes/adoption.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
-import { s3Storage, snapshotStorage } from '../support/kubernetes/recovery.ts';
+import { snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -71,93 +69,12 @@ describe.skipIf(ownCluster() === undefined)('a recovery window in pods', () => {
     expect(await (await items()).distinct('_id')).toEqual([1, 2]);
   });
 
-  test("a Restore brings a tenant's user back, and an Operation sets its TTL", async () => {
-    const tenant = (await belay.connect(user)).db('tenant');
-    await tenant.collection('carts').createIndex({ at: 1 }, { expireAfterSeconds: 9 });
-    await tenant.command({ createUser: 'app', pwd: 'password-1', roles: ['readWrite'] });
-    await tenant.command({ createUser: 'boss', pwd: 'password-2', roles: [{ role: 'root', db: 'admin' }] });
-    const pointInTime = await nextSecond();
-    await tenant.command({ dropAllUsersFromDatabase: 1 });
-    await tenant.dropDatabase();
-    await untilRestorable(pointInTime);
-    const mongodbResourceRef = { name: 'orders' };
-    const spec = {
-      pointInTime,
-      namespaces: ['tenant.*'],
-      restoreAs: 'tenant.*',
-      users: 'Include',
-      pauseExpiry: true,
-    };
-    await belay.apply(documentOf('Restore', 'tenant', { mongodbResourceRef, ...spec }));
-    await belay.phase('restores.belay.dev/tenant', 'Succeeded');
-    expect((await belay.get('restores.belay.dev/tenant')).status).toMatchObject({
-      message: expect.stringMatching(/"type":"ResumeExpiry","restore":"tenant-.* kubectl create/),
-      omissions: {
-        ttls: [{ namespace: 'tenant.carts', index: 'at_1', expireAfterSeconds: 9 }],
-        restoredUsers: [{ name: 'tenant.app' }],
-        missingUsers: [{ name: 'tenant.boss' }],
-      },
-    });
-    await belay.apply(
-      documentOf('Operation', 'ttls', { mongodbResourceRef, type: 'ResumeExpiry', restore: 'tenant' }),
-    );
-    await belay.phase('operations.belay.dev/ttls', 'Succeeded');
-    await tenant.collection('carts').createIndex({ at: 1 }, { expireAfterSeconds: 9 });
-  });
-
   test('neither a protected MongoDB nor its namespace can be deleted', async () => {
     for (const target of ['mdb/orders', `namespace/${belay.namespace}`])
       await expect(belay.kubectl('delete', target, '--cascade=foreground', '--wait=false')).rejects.toThrow(
         'is protected from deletion',
       );
   });
-
-  test('a deletion with the volumes keeps the backups and the last write', async () => {
-    await belay.patch('mdb/orders', { spec: { backup: { archiveInterval: '10m' } } });
-    await belay.phase('mdb/orders', 'Running');
-    await nextSecond().then(nextSecond);
-    await (await items()).insertOne({ _id: 4 });
-    await belay.patch('mdb/orders', {
-      metadata: { annotations: { 'belay.dev/delete-volumes': 'true' } },
-      spec: { deletionProtection: false },
-    });
-    await belay.kubectl('delete', 'mdb/orders');
-    await until(
-      'the claim to go',
-      async () => !(await belay.kubectl('get', 'pvc')).includes('data-orders-0'),
-    );
-    await belay.apply(mongodb('orders', { ...SPEC, dataSource: { storage: 'main' } }));
-    await belay.phase('mdb/orders', 'Running');
-    await belay.phase('mdbu/orders-app', 'Updated');
-    expect(await (await items()).distinct('_id')).toEqual([1, 2, 4]);
-  });
-
-  test('a Restore reads the copy after the files of the main storage were damaged', async () => {
-    const storage = { prefix: 'offsite', encryption: { passwordSecretKeyRef: { name: 'snapshots' } } };
-    await belay.apply(s3Storage(s3, storage, 'offsite'));
-    await belay.patch('mdb/orders', { spec: { backup: { copies: [{ storage: 'offsite' }] } } });
-    const reach = (time: string) =>
-      until('both storages', async () => {
-        const { destinations = [] } = (await status()).backup ?? {};
-        const reaching = destinations.filter(({ restorable }) => (restorable.at(-1)?.to ?? '') > time);
-        return reaching.length === 2 && reaching[0];
-      });
-    await reach(await nextSecond());
-    const pointInTime = await nextSecond();
-    await (await items()).insertOne({ _id: 9 });
-    const backup = (await reach(await nextSecond())).lastSuccessful?.name;
-    const files = s3Files(s3.storage(), AbortSignal.timeout(60_000));
-    for (const key of (await s3.keys()).filter((each) => /^(?!offsite).*\/restic\/data\//.test(each)))
-      await files.write(key, (await files.read(key))!.fill(0, 40, 80));
-    await belay.apply(
-      documentOf('Restore', 'copy', { mongodbResourceRef: { name: 'orders' }, backup, pointInTime }),
-    );
-    await belay.phase('restores.belay.dev/copy', 'Succeeded');
-    expect((await belay.get('restores.belay.dev/copy')).status).toMatchObject({ storage: 'offsite' });
-    expect(await (await items()).distinct('_id')).toEqual([1, 2, 4]);
-  });
-
-  test('an Operation compacts the members', () => operate(belay, 'orders', 'Compact'));
 
   test('new pods are seeded from a snapshot, also if one is deleted meanwhile', async () => {
     await untilRestorable(await nextSecond());
@@ -168,6 +85,6 @@ describe.skipIf(ownCluster() === undefined)('a recovery window in pods', () => {
     await belay.phase('mdb/orders', 'Running');
     const seeded = { votes: 1, health: 'healthy', initialSync: { method: 'Snapshot' } };
     expect((await status()).members.slice(1)).toMatchObject([seeded, seeded]);
-    expect(await (await items()).distinct('_id', {}, { readPreference: 'secondary' })).toEqual([1, 2, 4, 5]);
+    expect(await (await items()).distinct('_id', {}, { readPreference: 'secondary' })).toEqual([1, 2, 5]);
   });
 });

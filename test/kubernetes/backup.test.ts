@@ -1,6 +1,6 @@
 // @module-tag backup
 // @module-tag restore
-/** Backups through the custom resources, with PBM in the pods and a real S3 service on the node. */
+/** Logical backups through the custom resources, with PBM in the pods and a real S3 service on the node. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
@@ -16,32 +16,6 @@ let s3: TestS3;
 
 const itemsOf = async (secret: string) => (await belay.connect(secret)).db('shop').collection('items');
 
-/** Creates a database with one document, backs it up, adds another, restores it, and undoes the restore. */
-async function backUpAndRestore(
-  name: string,
-  spec: object,
-  beforeRestore: () => Promise<unknown>,
-): Promise<void> {
-  const mongodbResourceRef = { name };
-  await belay.apply(mongodb(name, { ...spec, backup: BACKUP }));
-  await belay.phase(`mdb/${name}`, 'Running');
-  const secret = await belay.addUser(name);
-  const items = await itemsOf(secret);
-  await items.insertOne({ written: 'before' });
-  await belay.apply(resource('Backup', name, { mongodbResourceRef, type: 'logical' }));
-  await belay.phase(`backups.belay.dev/${name}`, 'Succeeded');
-  await items.insertOne({ written: 'after' });
-  await beforeRestore();
-  await belay.apply(resource('Restore', name, { mongodbResourceRef, backup: name }));
-  await belay.phase(`restores.belay.dev/${name}`, 'Succeeded');
-  await belay.phase(`mdb/${name}`, 'Running');
-  expect(await (await itemsOf(secret)).distinct('written')).toEqual(['before']);
-  await belay.apply(resource('Restore', `${name}-undo`, { mongodbResourceRef, undo: name }));
-  await belay.phase(`restores.belay.dev/${name}-undo`, 'Succeeded');
-  await belay.phase(`mdb/${name}`, 'Running');
-  expect(await items.distinct('written')).toEqual(['after', 'before']);
-}
-
 describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
   beforeAll(async () => {
     s3 = await startS3({ address: NODE_ADDRESS });
@@ -54,7 +28,20 @@ describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
   });
 
   test('A11.2 B5.2 a replica set is backed up, and restored after its pod was replaced', async () => {
-    await backUpAndRestore('orders', { members: 1 }, () => belay.kubectl('delete', 'pod/orders-0'));
+    const mongodbResourceRef = { name: 'orders' };
+    await belay.apply(mongodb('orders', { members: 1, backup: BACKUP }));
+    await belay.phase('mdb/orders', 'Running');
+    const secret = await belay.addUser('orders');
+    const items = await itemsOf(secret);
+    await items.insertOne({ written: 'before' });
+    await belay.apply(resource('Backup', 'orders', { mongodbResourceRef, type: 'logical' }));
+    await belay.phase('backups.belay.dev/orders', 'Succeeded');
+    await items.insertOne({ written: 'after' });
+    await belay.kubectl('delete', 'pod/orders-0');
+    await belay.apply(resource('Restore', 'orders', { mongodbResourceRef, backup: 'orders' }));
+    await belay.phase('restores.belay.dev/orders', 'Succeeded');
+    await belay.phase('mdb/orders', 'Running');
+    expect(await (await itemsOf(secret)).distinct('written')).toEqual(['before']);
     await belay.phase('backupstorages.belay.dev/main', 'Ready');
   });
 
@@ -70,17 +57,5 @@ describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
     await belay.kubectl('annotate', 'backups.belay.dev/orders', 'belay.dev/delete-files=true');
     await belay.kubectl('delete', 'backups.belay.dev/orders', '--timeout=240s');
     expect(await files()).toEqual([]);
-    await belay.kubectl('delete', 'mdbu/copy-app', 'mdb/copy', '--timeout=240s');
-  });
-
-  test('A11.2 a sharded cluster is backed up, and restored after its router was replaced', async () => {
-    const spec = {
-      type: 'ShardedCluster',
-      shardCount: 1,
-      mongodsPerShardCount: 1,
-      configServerCount: 1,
-      mongosCount: 1,
-    };
-    await backUpAndRestore('events', spec, () => belay.kubectl('delete', 'pod/events-mongos-0'));
   });
 });

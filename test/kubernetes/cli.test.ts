@@ -1,4 +1,3 @@
-// @builds 7.0 8.0
 /** What Belay's CLI does to a database of the operator appears in the resources. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag health
+// @module-tag snapshot
 /** Pods with the smallest memory limit and with less, in a namespace whose quota requires limits. */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -37,7 +38,7 @@ describe.skipIf(ownCluster() === undefined)('memory limits', { timeout: 900_000 
     );
   });
 
-  test('the smallest limit holds TLS, 400 MB of inserts, a snapshot and its proof', async () => {
+  test('the smallest limit holds TLS, 400 MB of inserts, a snapshot, its proof and its restore', async () => {
     const s3 = await startS3({ address: NODE_ADDRESS });
     onTestFinished(() => s3.close());
     await supplyCertificate(belay, 'full');
@@ -57,10 +58,20 @@ describe.skipIf(ownCluster() === undefined)('memory limits', { timeout: 900_000 
       'the proof',
       async () => textAt(await statusOf('full'), 'backup', 'proof', 'lastProven', 'backup') === 'full',
     );
-    for (const pod of podsOf('full'))
+    await items.insertOne({ written: 'later' });
+    await belay.apply(resource('Restore', 'tight', { mongodbResourceRef: { name: 'full' }, backup: 'full' }));
+    const { status } = await belay.phase('restores.belay.dev/tight', 'Succeeded', 600_000);
+    expect(status?.message).not.toContain('initial sync');
+    await belay.phase('mdb/full', 'Running');
+    expect(await items.countDocuments()).toBe(300_020);
+    for (const pod of podsOf('full')) {
+      expect((await belay.get(`pod/${pod}`)).status).toMatchObject({
+        containerStatuses: [{ restartCount: 0 }],
+      });
       expect(
         await belay.kubectl('exec', pod, '--', 'cat', '/sys/fs/cgroup/memory/memory.oom_control'),
       ).toMatch(/^oom_kill 0$/m);
+    }
     await belay.kubectl('delete', 'mdb/full', '--wait=false');
   });
 
