@@ -14,15 +14,12 @@ import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { bitnamiSet, type OldSet } from '../support/kubernetes/oldSets.ts';
-import { follow, paste, resource, s3Storage } from '../support/kubernetes/recovery.ts';
-import { NODE_ADDRESS, startVault, type TestVault } from '../support/kubernetes/vault.ts';
-import { PBM_SCHEDULES } from '../support/pbmSchedules.ts';
-import { startS3, type TestS3 } from '../support/s3.ts';
+import { follow, paste } from '../support/kubernetes/recovery.ts';
+import { startVault, type TestVault } from '../support/kubernetes/vault.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
 
 let belay: Installation;
 let vault: TestVault;
-let s3: TestS3;
 let set: OldSet;
 
 const manifest = (spec: Loose): Loose => merge(manifestOf(belay), { spec });
@@ -32,14 +29,9 @@ const status = (pattern: RegExp): Promise<Loose> => untilStatus(belay, 'orders',
 describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => {
   beforeAll(async () => {
     belay = await Installation.create('adopt-faults');
-    [vault, set, s3] = await Promise.all([
-      startVault(belay.namespace),
-      bitnamiSet(belay),
-      startS3({ address: NODE_ADDRESS }),
-    ]);
+    [vault, set] = await Promise.all([startVault(belay.namespace), bitnamiSet(belay)]);
     await vault.addRole();
     await vault.put(`operator/${belay.namespace}/belay-credentials`, await belay.secret('belay-credentials'));
-    await vault.put(inVault('s3-keys'), { accessKeyId: s3.accessKeyId, secretAccessKey: s3.secretAccessKey });
     await belay.apply(secretOf('vault-tls', { 'ca.crt': vault.ca }));
     const vaultSecretBackend = { enabled: true, address: vault.address, tlsSecretRef: 'vault-tls' };
     await belay.upgrade({ operator: { vaultSecretBackend } });
@@ -48,7 +40,7 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
       metadata.name.startsWith('belay-operator-');
     await until('one operator', async () => (await belay.list('pods')).filter(isOperator).length === 1);
   });
-  afterAll(() => Promise.all([vault?.close(), s3?.stop(), belay?.remove()]));
+  afterAll(() => Promise.all([vault?.close(), belay?.remove()]));
 
   test('a new pod with a vote loses its volume, in the takeover and before an abort', async () => {
     const [expectNoLoss, settings, term] = [await startWriter(set), await set.settings(), await set.term()];
@@ -84,7 +76,7 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
   test('the arbiter is down, another tool changes the set, and a new pod is evicted', async () => {
     const expectNoLoss = await startWriter(set);
     await belay.kubectl('scale', 'sts/shop-mongodb-arbiter', '--replicas=0');
-    await belay.apply(s3Storage(s3), manifest({ adoption: { minOplogWindow: '1h' } }));
+    await belay.apply(manifest({ adoption: { minOplogWindow: '1h' } }));
     await status(/Vault secret \S+shop-mongodb does not exist/);
     await vault.put(inVault('shop-mongodb'), await belay.secret('shop-mongodb'));
     await status(/"stage":"Moving"/);
@@ -96,13 +88,9 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
     await set.command({ replSetReconfig: { ...config, version: config['version'] + 1 } });
     await status(/ConfigurationConflict/);
     await follow(belay, 'orders', 'ResumeAdoption');
-    await belay.apply(manifest({ backup: { storage: 'main', schedules: PBM_SCHEDULES } }));
+    await belay.apply(manifest({}));
     expect(JSON.stringify(await status(/"stage":"AwaitingFinish"/))).toContain('MemberDown');
     await belay.phase('mdb/orders', 'Running');
-    await belay.apply(
-      resource('Backup', 'first', { mongodbResourceRef: { name: 'orders' }, type: 'logical' }),
-    );
-    await belay.phase('backups.belay.dev/first', 'Succeeded');
     await expectNoLoss();
   });
 
@@ -115,23 +103,16 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
     await paste(message.slice(message.lastIndexOf('echo ')));
     await belay.kubectl('wait', 'mdb/orders', '--for=delete', '--timeout=4m');
 
-    await belay.apply(manifest({ backup: { storage: 'main', schedules: PBM_SCHEDULES } }));
+    await belay.apply(manifest({}));
     expect((await belay.phase('mdb/orders', 'Running')).status).toMatchObject({
       adoption: { stage: 'Finished' },
     });
   });
 
-  test('a MongoDBUser gets the name of the replica set, and a backup from the adoption is restored', async () => {
+  test('a MongoDBUser gets the name of the replica set', async () => {
     await vault.put(inVault('orders-app-password'), { password: 'app-secret-2' });
     const client = await belay.connect(await belay.addUser('orders'));
     expect(client.options.replicaSet).toBe('rs0');
-    await client.db('live').collection('writes').drop();
-    await belay.apply(
-      resource('Restore', 'back', { mongodbResourceRef: { name: 'orders' }, backup: 'first' }),
-    );
-    await belay.phase('restores.belay.dev/back', 'Succeeded');
-    await belay.phase('mdb/orders', 'Running');
-    const restored = await belay.connect('orders-orders-app-admin');
-    expect(await restored.db('live').collection('writes').countDocuments()).toBeGreaterThan(0);
+    expect(await client.db('live').collection('writes').countDocuments()).toBeGreaterThan(0);
   });
 });

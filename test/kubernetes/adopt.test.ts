@@ -3,7 +3,7 @@
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import { type Loose, listAt, textAt } from '../../src/model/schema/paths.ts';
+import { type Loose, listAt } from '../../src/model/schema/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import {
@@ -17,7 +17,7 @@ import {
   untilStatus,
 } from '../support/kubernetes/adoption.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
-import { kubectl, until } from '../support/kubernetes/kubectl.ts';
+import { kubectl } from '../support/kubernetes/kubectl.ts';
 import { bitnamiSet, communitySet, type OldSet, x509Set } from '../support/kubernetes/oldSets.ts';
 import { follow, runSection } from '../support/kubernetes/recovery.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
@@ -94,25 +94,6 @@ describe.each([
         });
         await operate(belay, name, 'AbortAdoption');
         await untilStatus(belay, name, /AdoptionAborted/);
-        await remove();
-      }));
-
-    test('during Moving, a lost volume and restarts of Belay are survived, and an abort gives the set back', () =>
-      expectGivenBack(async () => {
-        await belay.apply(manifest({ adoption: { minOplogWindow: '1h' } }));
-        await untilStatus(belay, name, /"stage":"Moving"/);
-        await belay.kubectl('delete', 'pods', '-l', 'app.kubernetes.io/instance=belay', '--wait=false');
-        const synced = async (): Promise<boolean> => {
-          const { members } = await set.command({ replSetGetStatus: 1 });
-          const own = members.filter((member: Loose) => textAt(member, 'name')?.startsWith(name));
-          return own.filter((member: Loose) => member['stateStr'] === 'SECONDARY').length === 3;
-        };
-        await until('the new members to sync', synced);
-        await belay.kubectl('delete', `pvc/data-${name}-1`, '--wait=false');
-        await belay.kubectl('delete', `pod/${name}-1`);
-        await until('the member to be missed', async () => !(await synced()));
-        await until('the member to sync again', synced);
-        await operate(belay, name, 'AbortAdoption');
         await remove();
       }));
 

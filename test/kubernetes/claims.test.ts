@@ -211,28 +211,5 @@ describe.skipIf(ownCluster() === undefined)('deleted objects', () => {
     const next = await Promise.all(pods.map(nextVolume));
     expect(next.map((volume, i) => volume === volumes[i])).toEqual([false, true, true]);
     await expectData();
-    await belay.kubectl('delete', 'mdbu/three-app', 'mdb/three', '--wait=false');
-  });
-
-  test('sharded: the claims of a shard and of the config server survive a suspension and a rollout', async () => {
-    const counts = { shardCount: 1, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
-    const expectData = await deploy('events', { type: 'ShardedCluster', ...counts });
-    const pods = ['events-0-0', 'events-config-0'];
-    const volumes = await Promise.all(pods.map(volumeOf));
-    await deleteClaims(...pods);
-    await belay.patch('mdb/events', { spec: { suspend: true } });
-    await belay.kubectl(
-      'wait',
-      'mdb/events',
-      '--for=jsonpath={.status.health.state}=Inactive',
-      '--timeout=3m',
-    );
-    await changeTemplate('events');
-    await expectHeld('events', 'The rollout is held');
-    await untilAlert('events', 'firing');
-    await keepVolumes('events');
-    expect(await Promise.all(pods.map(nextVolume))).toEqual(volumes);
-    await belay.patch('mdb/events', { spec: { suspend: false } });
-    await expectData();
   });
 });

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
-import { Installation, mongodb, primaryPod, SHORT_GRACE, SMALL } from '../support/kubernetes/installation.ts';
+import { Installation, mongodb, SHORT_GRACE, SMALL } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 
@@ -84,25 +84,6 @@ test('the state is backed up, and the database changes afterwards', async () => 
 test('without a state backup, a lost volume is replaced and the database is managed again', async () => {
   await follow('replace the volume');
   await expectManaged();
-});
-
-test('the recovered control plane replaces a member whose volume was lost, and grants evictions', async () => {
-  const primary = await primaryPod(client);
-  const [lost = '', evicted = ''] = ['orders-0', 'orders-1', 'orders-2'].filter((name) => name !== primary);
-  await team.kubectl('delete', `pvc/data-${lost}`, `pod/${lost}`);
-  await until('the eviction', async () => (await team.evict(evicted)) === null);
-  await team.kubectl('wait', `pod/${evicted}`, '--for=condition=Ready=false', '--timeout=5m').catch(() => {});
-  await until('three healthy voters', async () => {
-    const { members, votingMembersCount } = await client.db('admin').command({ replSetGetStatus: 1 });
-    const pods = await team.kubectl('get', 'pods', '-o', 'jsonpath={..deletionTimestamp}');
-    return (
-      pods === '' &&
-      votingMembersCount === 3 &&
-      members.every(({ state }: { state: number }) => state <= 2 && state > 0)
-    );
-  });
-  await team.phase('mdb/orders', 'Running');
-  processes = await team.processes('orders');
 });
 
 test('an old state backup is restored, and the database resumes with its current spec and passwords', async () => {

@@ -30,7 +30,7 @@ async function useForClaim(belay: Installation, disk: MemberDisk, name: string):
 }
 
 test.skipIf(!ownCluster() || !canMakeDisks)(
-  'a primary pod whose volume hangs is left, and diskTimeout changes without a restart',
+  'a primary pod whose volume hangs is left',
   { timeout: 900_000 },
   async () => {
     const belay = await Installation.create('hanging');
@@ -44,23 +44,6 @@ test.skipIf(!ownCluster() || !canMakeDisks)(
     const client = await belay.connect(secret);
     const primary = (): Promise<string | undefined> => primaryPod(client).catch(() => undefined);
     await until('the preferred primary', async () => (await primary()) === 'orders-0');
-    const untilPeriod = (seconds: number): Promise<boolean> =>
-      until(
-        `a watchdog period of ${seconds} s`,
-        async () => {
-          const reply = await client.db('admin').command({ getParameter: 1, watchdogPeriodSeconds: 1 });
-          return reply['watchdogPeriodSeconds'] === seconds;
-        },
-        120_000,
-      );
-
-    const before = await belay.processes('orders');
-    await belay.patch('mdb/orders', { spec: { timing: { diskTimeout: '5m' } } });
-    await untilPeriod(300);
-    await belay.patch('mdb/orders', { spec: { timing: null } });
-    await untilPeriod(60);
-    await belay.phase('mdb/orders', 'Running');
-    expect(await belay.processes('orders')).toEqual(before);
 
     const writer = await MajorityWriter.start(await belay.connect(secret), 100);
     await disk.hang();

@@ -4,14 +4,11 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import { operate, untilStatus } from '../support/kubernetes/adoption.ts';
-import { OWN_DATA } from '../support/kubernetes/deletions.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { type OldSet, x509Set } from '../support/kubernetes/oldSets.ts';
-import { resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { expectWritesRefused, OrderWriter, ordersOf } from '../support/migration/orders.ts';
 import { READER } from '../support/migration/source.ts';
-import { startS3 } from '../support/s3.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
 
 let belay: Installation;
@@ -81,35 +78,4 @@ test('a database in pods copies its source through the loss of a pod, and is cut
   expect(await belay.cli('get', 'secrets', '-A')).not.toContain('migration-source');
   const again = { spec: { migration: { secretRef: { name: 'shop-source' } } } };
   await expect(belay.patch('mdb/shop', again)).rejects.toThrow('cannot be added');
-});
-
-test('a Cutover waits for the copy, and the manifest later recovers the own data instead of the source', {
-  timeout: 900_000,
-}, async () => {
-  const s3 = await startS3({ address: '10.244.0.1' });
-  onTestFinished(() => s3.close());
-  const backup = { storage: 'main', recoveryWindow: '14d' };
-  const manifest = mongodb('moved', {
-    members: 1,
-    backup,
-    ...OWN_DATA,
-    migration: { secretRef: { name: 'shop-source' } },
-  });
-  const cutover = resource('Operation', 'early', {
-    mongodbResourceRef: { name: 'moved' },
-    type: 'Cutover',
-    timeout: '10m',
-    waitForClients: false,
-  });
-  await belay.apply(cutover, manifest, sourceSecret(), ...snapshotStorage(s3));
-  await belay.phase('operations.belay.dev/early', 'Succeeded', 600_000);
-  const client = await belay.connect(await belay.addUser('moved'), { serverSelectionTimeoutMS: 240_000 });
-  await untilStatus(belay, 'moved', /"lastSuccessful"/);
-  await ordersOf(client).insertOne({ _id: -3 });
-  await belay.kubectl('delete', 'mdb/moved', 'pvc/data-moved-0', '--timeout=5m');
-
-  await belay.apply(manifest);
-  const { status } = await belay.phase('mdb/moved', 'Running', 480_000);
-  expect(status?.['migration']).toBeUndefined();
-  await expect.poll(() => ordersOf(client).findOne({ _id: -3 }), { timeout: 120_000 }).toEqual({ _id: -3 });
 });

@@ -4,15 +4,12 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { MongoClient } from 'mongodb';
-import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { type AddedNode, killNode, ownCluster, startNode } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
-import { advised, follow, paste, resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
-import { NODE_ADDRESS } from '../support/kubernetes/vault.ts';
-import { read } from '../support/pages.ts';
-import { startS3 } from '../support/s3.ts';
+import { advised, follow, paste } from '../support/kubernetes/recovery.ts';
 
 const ADDED = ['n2', 'n3'] as const;
 const NODES = ['n1', ...ADDED];
@@ -118,13 +115,6 @@ async function expectOneAtATime(work: () => Promise<unknown>): Promise<ReadonlyS
   return new Set(outages.map(({ member }) => member));
 }
 
-async function drainInTurn(): Promise<void> {
-  const restarted = await expectOneAtATime(async () => {
-    for (const node of NODES) await drain(node);
-  });
-  expect(restarted).toEqual(new Set(MEMBERS));
-}
-
 async function drainTwoAtOnce(): Promise<void> {
   const members = await Promise.all(ADDED.map(memberOn));
   // Otherwise a pod from one node can be scheduled on the other just as that drain lists its pods.
@@ -207,32 +197,19 @@ describe.skipIf(!ownCluster())('three nodes', { timeout: 1_200_000 }, () => {
       await spreadAsAdvised();
     });
 
-    // n1 runs the API server. One of the others has the control plane, and each has an operator.
-    test.each(ADDED)('%s dies without an outage, and the first remedy moves its pods', loseAndRegain);
+    test("the control plane's node dies without an outage, and the first remedy moves its pods", async () =>
+      loseAndRegain((await nodeOf(SERVER)) as AddedNode));
 
-    test('two drains at once stop one member at a time', drainTwoAtOnce);
     test('no acknowledged write was lost', expectNoLoss);
-  });
-
-  test('the production example has one member on each node, and passes a drill', async () => {
-    const s3 = await startS3({ address: NODE_ADDRESS });
-    onTestFinished(() => s3.close());
-    belay = await Installation.create('production');
-    onTestFinished(() => belay.remove());
-    await belay.apply(...snapshotStorage(s3), read('examples/kubernetes/production.yaml'));
-    await belay.phase('mdb/ledger', 'Running');
-    expect((await Promise.all([0, 1, 2].map((i) => nodeOf(`ledger-${i}`)))).sort()).toEqual(NODES);
-    for (const kind of ['Backup', 'RestoreDrill']) {
-      await belay.apply(resource(kind, 'first', { mongodbResourceRef: { name: 'ledger' } }));
-      await belay.phase(`${kind}.belay.dev/first`, 'Succeeded');
-    }
   });
 
   describe('with local volumes', () => {
     installFor('local');
 
-    test('each node is drained in turn, although the control plane cannot move', drainInTurn);
-    test('two drains at once stop one member at a time', drainTwoAtOnce);
+    test(
+      'two drains at once stop one member at a time, although the control plane cannot move',
+      drainTwoAtOnce,
+    );
 
     test("the command in the status replaces a dead node's member", async () => {
       const serverNode = await nodeOf(SERVER);

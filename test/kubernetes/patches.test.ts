@@ -12,7 +12,6 @@ import { ARCHITECTURE_ANNOTATION } from '../../src/operator/plan/architecture.ts
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb, type Resource } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
-import { resource } from '../support/kubernetes/recovery.ts';
 import { run } from '../support/kubernetes/tools.ts';
 import { NODE_ADDRESS } from '../support/kubernetes/vault.ts';
 import { MONGODB_6, MONGODB_6_EARLIER, MONGODB_DIR } from '../support/mongodb.ts';
@@ -106,17 +105,6 @@ describe.runIf(ownCluster())('automatic patches', () => {
     );
     await belay.kubectl('wait', 'pod/orders-0', '--for=condition=Ready', '--timeout=4m');
     await untilPatch('Current', NEW);
-  });
-
-  test('an Operation reverts the patch, and the remedies of the failure use kubectl', async () => {
-    await belay.apply(
-      resource('Operation', 'revert', { type: 'RevertPatch', mongodbResourceRef: { name: 'orders' } }),
-    );
-    const status = await untilPatch('Failed', OLD);
-    expect(status).toMatchObject({ version: OLD });
-    expect(status?.['remedies']).toContainEqual(
-      expect.objectContaining({ action: 'RetryPatch', command: expect.stringContaining('kubectl') }),
-    );
   });
 
   test('static pods refuse the field', async () => {

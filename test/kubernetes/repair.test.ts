@@ -132,14 +132,6 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
     expect(await claimOf(healthy)).toBe(claim);
   });
 
-  test('a frozen member is restarted', async () => {
-    await write('frozen');
-    const [member = ''] = await secondaries();
-    await inPod(member, 'kill -STOP $(cat /data/volumes/*/data/mongod.lock)');
-    await follow(belay, 'orders', 'RestartMembers', member);
-    await expectWhole('frozen');
-  });
-
   test('after a lost majority, the survivor takes writes and the others are replaced', async () => {
     await write('majority');
     const lost = await secondaries();

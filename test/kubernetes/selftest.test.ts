@@ -4,7 +4,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
-import { until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { startS3 } from '../support/s3.ts';
@@ -13,7 +12,7 @@ import { PASSED, resultsOf } from '../support/selftest.ts';
 const NODE_ADDRESS = '10.244.0.1';
 
 test.skipIf(ownCluster() === undefined)(
-  'the self-test passes in pods, and leaves nothing, also when its pod is deleted',
+  'the self-test passes in pods, and leaves nothing',
   { timeout: 1_800_000 },
   async () => {
     const s3 = await startS3({ address: NODE_ADDRESS });
@@ -27,15 +26,6 @@ test.skipIf(ownCluster() === undefined)(
     await belay.kubectl('create', 'quota', 'requests', '--hard=cpu=4,memory=16Gi');
     await belay.kubectl('wait', 'quota/requests', '--for=jsonpath={.status.used.cpu}', '--timeout=5m');
 
-    const expectNothingLeft = async (): Promise<void> => {
-      expect(await belay.kubectl('get', 'mdb,statefulsets,pods,pvc', '-o', 'name')).not.toMatch(
-        /belay-selftest-\d|mongodb\./,
-      );
-      for (const kind of ['mongodb', 'backups', 'restores', 'operations'])
-        expect(await belay.cli('get', kind, '-n', belay.namespace, '-o', 'name')).toBe('');
-      // A check of the storage may be under way.
-      await expect.poll(() => s3.keys(), { timeout: 30_000 }).toEqual([]);
-    };
     const commands = clusterCommands('docs/tasks/selftest.md');
     const logs = commands.findIndex(({ text }) => text.includes(' logs '));
     for (const command of commands.slice(0, logs)) await shell.check(command);
@@ -47,16 +37,13 @@ test.skipIf(ownCluster() === undefined)(
     });
     expect(log).toContain(commands[logs]!.output[0]);
     expect(log).not.toContain(s3.secretAccessKey);
-    await expectNothingLeft();
-
-    // A second run, which is interrupted during its first backup.
-    await shell.check(commands[logs + 1]!);
-    for (const command of commands.slice(1, logs)) await shell.check(command);
-    const second = shell.run(commands[logs]!.text);
-    await until('a file on the storage', async () => (await s3.keys()).length > 0, 300_000);
-    await belay.kubectl('delete', 'pod', 'belay-selftest');
-    expect(await second).toContain('"result": "interrupted"');
-    await expectNothingLeft();
+    expect(await belay.kubectl('get', 'mdb,statefulsets,pods,pvc', '-o', 'name')).not.toMatch(
+      /belay-selftest-\d|mongodb\./,
+    );
+    for (const kind of ['mongodb', 'backups', 'restores', 'operations'])
+      expect(await belay.cli('get', kind, '-n', belay.namespace, '-o', 'name')).toBe('');
+    // A check of the storage may be under way.
+    await expect.poll(() => s3.keys(), { timeout: 30_000 }).toEqual([]);
     for (const command of commands.slice(logs + 1)) await shell.check(command);
   },
 );

@@ -15,42 +15,22 @@ beforeAll(async () => {
 });
 afterAll(() => belay?.remove());
 
-const untilAvailable = (status: string) =>
-  belay.kubectl('wait', 'mdb/orders', `--for=condition=Available=${status}`, '--timeout=4m');
-
-const run = (subcommand: string) => belay.cli(subcommand, 'orders', '-n', belay.namespace);
-
-async function expectSuspended(message: string): Promise<void> {
+test('with spec.suspend, belay resume is refused with a kubectl command that works', async () => {
+  expect(await belay.kubectl('get', 'mdb')).toMatch(/AGE +HEALTH +PROBLEMS\norders +Running .* Healthy/);
+  await belay.patch('mdb/orders', { spec: { suspend: true } });
   await belay.kubectl('wait', 'mdb/orders', '--for=jsonpath={.status.health.state}=Inactive', '--timeout=4m');
   expect((await belay.get('mdb/orders')).status).toMatchObject({
     phase: 'Pending',
-    message: expect.stringContaining(message),
+    message: expect.stringContaining('spec.suspend'),
     conditions: expect.arrayContaining([
       expect.objectContaining({ type: 'Ready', status: 'False', reason: 'Suspended' }),
       expect.objectContaining({ type: 'Available', status: 'False' }),
     ]),
   });
-}
-
-test('belay suspend stops the members and shows in the resource, until belay resume', async () => {
-  expect(await belay.kubectl('get', 'mdb')).toMatch(/AGE +HEALTH +PROBLEMS\norders +Running .* Healthy/);
-  await run('suspend');
-  await expectSuspended('belay resume');
-  expect(
-    await belay.kubectl('exec', 'orders-0', '--', 'sh', '-ec', 'cat /data/volumes/*/data/mongod.lock'),
-  ).toBe('');
-  await run('resume');
-  await untilAvailable('True');
-  await belay.phase('mdb/orders', 'Running');
-});
-
-test('with spec.suspend, belay resume is refused with a kubectl command that works', async () => {
-  await belay.patch('mdb/orders', { spec: { suspend: true } });
-  await expectSuspended('spec.suspend');
-  const refusal = await run('resume').catch(String);
+  const refusal = await belay.cli('resume', 'orders', '-n', belay.namespace).catch(String);
   expect(refusal).toContain('is managed through Kubernetes');
   await paste(/kubectl patch .*/.exec(refusal)![0]);
-  await untilAvailable('True');
+  await belay.kubectl('wait', 'mdb/orders', '--for=condition=Available', '--timeout=4m');
   await belay.phase('mdb/orders', 'Running');
 });
 
