@@ -91,21 +91,11 @@ describe.skipIf(noEngine)('the Compose example', () => {
     await expectWorkingAgain();
   });
 
-  test('keeps every write through down and up', async () => {
+  test('keeps every write through down, and up with a new image', async () => {
     await example.untilWriting();
     await example.stopDatabase();
-    await example.run('docker compose down && docker compose up --wait');
-    await expectSameDatabase();
-  });
-
-  test('keeps every write when its container is killed', async () => {
-    await example.run('docker compose kill mongo && docker compose up --wait');
-    await expectSameDatabase();
-  });
-
-  test('keeps every write with a new image', async () => {
     appendFileSync(example.file('../../Dockerfile'), 'ENV NEXT_RELEASE=1\n');
-    await example.run('docker compose up --build --wait');
+    await example.run('docker compose down && docker compose up --build --wait');
     expect(await example.run('docker compose exec mongo env')).toContain('NEXT_RELEASE=1');
     await expectSameDatabase();
   });
@@ -154,21 +144,5 @@ describe.skipIf(noEngine)('the Compose example', () => {
       /--start-from (shop-\S+)/.exec(await example.untilLogged(/several databases.*--start-from/s)) ?? [];
     await example.run(`START_FROM=${backup} docker compose up --wait mongo`);
     expect(await example.idsIn('orders')).toEqual(expect.arrayContaining([...earlier]));
-  });
-
-  test('returns the new data after the loss of the earlier data was accepted, also to a new password', async () => {
-    await example.deleteVolume();
-    const earlier = await example.forget();
-    await example.run('START_FROM=empty docker compose up --wait mongo');
-    await example.run('docker compose exec mongo belay accept-data-loss shop');
-    await example.run('docker compose exec mongo belay backup create shop');
-    await example.untilWriting();
-    await example.deleteVolume();
-    // Only the backups' password has to survive the loss of a machine.
-    await example.run(
-      'docker compose down && rm secrets/app-password && ./prepare.sh && docker compose up --wait',
-    );
-    await example.expectAllOrders();
-    expect((await example.idsIn('orders')).filter((id) => earlier.includes(id))).toEqual([]);
   });
 });

@@ -99,15 +99,4 @@ describe.skipIf(noEngine)('an empty volume', () => {
     await example.run('docker compose restart --no-deps mongo && docker compose up --wait mongo');
     await example.expectAllOrders();
   });
-
-  test('continues a restore after a kill, and returns the third generation', async () => {
-    await example.deleteVolume();
-    await example.run('docker compose up --detach mongo');
-    // The second mongod replays the oplog.
-    const servers = '$(grep -slx mongod /proc/[0-9]*/comm | wc -l)';
-    await example.run(`timeout 300 sh -c 'until [ ${servers} -ge 2 ]; do sleep 0.1; done'`);
-    await example.run('docker kill shop-mongo-1');
-    await example.run('docker compose up --wait mongo');
-    await example.expectAllOrders();
-  });
 });

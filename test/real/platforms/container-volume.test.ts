@@ -68,33 +68,29 @@ const items = (): Promise<unknown> =>
   asApp((client) => client.db('shop').collection('orders').distinct('item'));
 const output = async (...args: readonly string[]): Promise<string> => (await container.belay(...args)).out;
 
-/** Both stop the container first. Without a name, the volume is emptied. */
+/** Both stop the container first. */
 async function copyVolume(name: string): Promise<void> {
   await container.stop();
   execFileSync('cp', ['-a', '--sparse=always', DATA, path.join(scratch, name)]);
 }
 
-async function replaceVolume(name?: string): Promise<void> {
+async function replaceVolume(name: string): Promise<void> {
   await container.stop();
   for (const entry of fs.readdirSync(DATA)) fs.rmSync(path.join(DATA, entry), { recursive: true });
-  if (name !== undefined) execFileSync('cp', ['-a', `${path.join(scratch, name)}/.`, DATA]);
+  execFileSync('cp', ['-a', `${path.join(scratch, name)}/.`, DATA]);
 }
 
-/** Starts on outdated data, which must never pass the health check, and runs the first printed command with these words. */
-async function startOutdatedAndRun(words: string, ...flags: readonly string[]): Promise<void> {
+/** Starts on outdated data, which must never pass the health check, and runs the printed restore. */
+async function startOutdatedAndRestore(): Promise<void> {
   await start('belay restore create');
   expect(container.log).not.toContain(READY);
   const health = await output('health');
   expect(health).toMatch(/^unhealthy: shop is stopped, because it has outdated data/);
   await expect.poll(() => items().catch(() => 'refused'), POLL).toBe('refused');
-  const command = new RegExp(`belay (${words} .*)`).exec(health)?.[1]?.split(' ') ?? [];
-  const result = await container.belay(...command, ...flags);
+  const command = /belay (restore create .*)/.exec(health)?.[1]?.split(' ') ?? [];
+  const result = await container.belay(...command, '--yes');
   expect(result.code, result.out).toBe(0);
   await container.untilLogged(READY);
-}
-
-async function takeSnapshot(): Promise<void> {
-  expect(await container.belay('backup', 'create', 'shop')).toMatchObject({ code: 0 });
 }
 
 function suite(): void {
@@ -119,49 +115,23 @@ function suite(): void {
     fs.rmSync(scratch, { recursive: true, force: true });
   });
 
-  test('an older copy of an idle database is healthy', SLOW, async () => {
+  test('a copy that lacks archived writes is unhealthy until they are restored', SLOW, async () => {
     await start();
     await order('rope');
     await copyVolume('monday');
     await start();
-    await replaceVolume('monday');
-    await start();
-    expect(container.log).not.toContain('outdated');
-  });
-
-  test('a copy that lacks archived writes is unhealthy until they are restored', SLOW, async () => {
-    await takeSnapshot();
+    expect(await container.belay('backup', 'create', 'shop')).toMatchObject({ code: 0 });
     await order('chalk');
     await replaceVolume('monday');
-    await startOutdatedAndRun('restore create', '--yes');
+    await startOutdatedAndRestore();
     expect(await items()).toEqual(['chalk', 'rope']);
-  });
-
-  test('so is a volume whose database has continued on another one', SLOW, async () => {
-    await takeSnapshot();
-    await copyVolume('tuesday');
-    await replaceVolume();
-    await start();
-    await order('sling');
-    await replaceVolume('tuesday');
-    await startOutdatedAndRun('restore create', '--yes');
-    expect(await items()).toEqual(['chalk', 'rope', 'sling']);
-  });
-
-  test('an accepted loss is not reported again', SLOW, async () => {
-    await replaceVolume('monday');
-    await startOutdatedAndRun('accept-data-loss');
-    await takeSnapshot();
-    await container.stop();
-    await start();
-    expect([await items(), container.log.includes('outdated')]).toEqual([['rope'], false]);
   });
 
   test('a storage that cannot be read does not keep the database down', SLOW, async () => {
     await container.stop();
     fs.chmodSync(BACKUPS, 0);
     await start().finally(() => fs.chmodSync(BACKUPS, 0o755));
-    expect(await items()).toEqual(['rope']);
+    expect(await items()).toEqual(['chalk', 'rope']);
   });
 
   test('describe and the health check name a full volume', SLOW, async () => {

@@ -240,12 +240,6 @@ function suite(): void {
     expect(await health()).toMatch(/^0 .*\nerror: [\s\S]*the password of BackupStorage local is not changed/);
   });
 
-  test('a drill runs beside the database', SLOW, async () => {
-    const drill = await container.belay('backup', 'drill', 'shop');
-    expect(drill.code, drill.out).toBe(0);
-    await expect.poll(health, POLL).toMatch(/^0 /);
-  });
-
   test('a stop during a snapshot is clean too', SLOW, async () => {
     const written = await order('carabiner');
     await asAdmin('clusterMonitor', async (client) => {

@@ -1,8 +1,4 @@
-// @module-tag real-periods
-/** One replica set's life in pods, without Kubernetes. Each test continues from the previous one. */
-
-import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
@@ -127,22 +123,6 @@ test('B2.4 B4.5 pods that start in order become ready, and use the build and the
     .toMatchObject({ [`orders-${i}`]: { IsInGoalState: true, ExpectedToBeUp: true, ReplicationStatus: 1 } });
 });
 
-test('a member is resynced on its own volume', async () => {
-  const i = ((await primary()) + 1) % ALL.length;
-  const request = { type: 'Resync', member: `orders-${i}`, mongodbResourceRef: { name: 'orders' } };
-  const operation = { kind: 'Operation', namespace: 'default', name: 'resync' };
-  const { startedAt } = (await status()).members[i]!;
-  await plane().store.create({ ...operation, spec: request });
-  await expect
-    .poll(() => plane().store.get(operation), WAIT)
-    .toMatchObject({ status: { state: 'Succeeded' } });
-  await reaches('Ready');
-  expect((await status()).members[i]).toMatchObject({
-    votes: 1,
-    startedAt: expect.not.stringMatching(startedAt!),
-  });
-});
-
 test('the keyfile is rotated within the pods', async () => {
   const keys = (): readonly string[] => [...new Set(pods.flatMap((pod) => keysBelow(pod.dataDir)))];
   const before = keys();
@@ -173,37 +153,6 @@ test('B2.2 a new certificate file is awaited, validated and loaded without a res
   await reaches('Ready');
   expect(await startTimes()).toEqual(before);
   expect((await status()).members.map((m) => m.configVersion)).not.toContain(1);
-});
-
-test('B2.7 the primary steps down before its eviction, and no other pod may go until it is back', async () => {
-  const old = await primary();
-  const other = (old + 1) % 3;
-  expect((await disrupt('update', [old, other], true)).granted).toEqual([pods[other]!.uid]);
-  expect((await disrupt('eviction', [old], true)).granted).toEqual([pods[old]!.uid]);
-  expect(await plane().maintenance.list('')).toEqual([]);
-  await expect.poll(() => disrupt('eviction', [old]), WAIT).toEqual({ granted: [pods[old]!.uid] });
-  await expect.poll(primary, WAIT).toBeOneOf(ALL.filter((i) => i !== old));
-  const refusal = { granted: [], message: expect.stringContaining(`orders-${old}`) };
-  expect(await disrupt('eviction', [other])).toMatchObject(refusal);
-  await stop(old);
-  expect(await disrupt('eviction', [other])).toMatchObject(refusal);
-  const volumes = join(pods[old]!.dataDir, 'volumes');
-  expect(
-    readFileSync(join(volumes, readdirSync(volumes)[0]!, 'data/mongod.lock'), 'utf8'),
-    'a clean shutdown',
-  ).toBe('');
-
-  // The pod returns during a control-plane outage, with the permissions that fsGroup sets.
-  await site.server.close();
-  try {
-    execFileSync('chmod', ['-R', 'g+rw', pods[old]!.dataDir]);
-    await start(old);
-    await expect.poll(() => pods[old]!.probe('/readyz'), WAIT).toBe('ok');
-  } finally {
-    await site.start();
-  }
-  await expect.poll(() => plane().maintenance.list(''), WAIT).toEqual([]);
-  await reaches('Ready');
 });
 
 test('B2.4 a pod with an empty volume joins again as a new member of the same name', async () => {

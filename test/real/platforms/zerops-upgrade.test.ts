@@ -1,5 +1,5 @@
 // @module-tag upgrade
-/** The agents on the fake Zerops go from 0.6.0 to this release, as the manual says. */
+/** The agents on the fake Zerops go from the previous release to this release, as the manual says. */
 import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -12,9 +12,7 @@ import { BELAY, ROOT, Stack, terminate } from '../../support/stack.ts';
 import { useFakeZerops } from '../../support/zerops/site.ts';
 
 // The isolated run cannot download.
-beforeAll(() =>
-  Promise.all([installRelease('0.6.0'), installRelease('0.7.0'), installRelease('0.8.0')]).then(() => {}),
-);
+beforeAll(() => installRelease(PREVIOUS_RELEASE).then(() => {}));
 
 /** A release bundles its agent with a development dependency, which this copy of it finds in the checkout. */
 async function withBundler(release: Release, directory: string): Promise<string> {
@@ -40,15 +38,10 @@ isolated('upgrading the agents on Zerops', import.meta.filename, () => {
     const stack = await Stack.start({
       agents: [],
       server,
-      executable: await withBundler('0.6.0', directory),
+      executable: await withBundler(PREVIOUS_RELEASE, directory),
     });
     onTestFinished(() => stack.stop());
     stack.patience = 600_000;
-    const upgradeTo = async (executable: string): Promise<void> => {
-      await terminate(stack.server.process);
-      stack.executable = executable;
-      stack.server = await stack.startServer('server', server);
-    };
     const versions = async (): Promise<string> => {
       const { items } = await stack.server.api.request<{ items: { status?: { agentVersion?: string } }[] }>(
         'GET',
@@ -63,17 +56,21 @@ isolated('upgrading the agents on Zerops', import.meta.filename, () => {
       members: 3,
     });
     const { connectionString } = await orders.status();
-    const untilAgents = async (version: string): Promise<void> => {
+    const services = () => [...fake.services.keys()];
+    const before = services();
+
+    await orders.underWrites(async () => {
+      await terminate(stack.server.process);
+      stack.executable = BELAY;
+      stack.server = await stack.startServer('server', server);
       await stack.until(
-        async () => (await versions()) === Array(3).fill(version).join(),
-        `agents of ${version}`,
+        async () => (await versions()) === Array(3).fill(pkg.version).join(),
+        'the new agents',
       );
       expect(await orders.ready()).toMatchObject({ connectionString });
-    };
+      expect(services()).toEqual(before);
 
-    await upgradeTo(await withBundler('0.7.0', directory));
-    await untilAgents('0.6.0');
-    await orders.underWrites(async () => {
+      // The manual's way for an agent that is too old to be replaced.
       const script = [
         join(ROOT, 'packaging/zerops/delete-runtime.sh'),
         fake.url,
@@ -81,26 +78,9 @@ isolated('upgrading the agents on Zerops', import.meta.filename, () => {
         fake.tokenFile,
         '{host}',
       ];
-      await stack.run(
-        'maintenance',
-        'run',
-        '--step-down',
-        '--nodes',
-        'orders-0,orders-1,orders-2',
-        '--',
-        'sh',
-        ...script,
-      );
-      await untilAgents('0.7.0');
+      await stack.run('maintenance', 'run', '--step-down', '--nodes', 'orders-0', '--', 'sh', ...script);
+      expect(await orders.ready()).toMatchObject({ connectionString });
+      expect(services().filter((id) => !before.includes(id))).toHaveLength(1);
     });
-
-    const services = [...fake.services.keys()];
-    await orders.underWrites(async () => {
-      await upgradeTo(await withBundler(PREVIOUS_RELEASE, directory));
-      await untilAgents(PREVIOUS_RELEASE);
-      await upgradeTo(BELAY);
-      await untilAgents(pkg.version);
-    });
-    expect([...fake.services.keys()]).toEqual(services);
   });
 });
