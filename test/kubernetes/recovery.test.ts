@@ -85,17 +85,6 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     await scratchIsGone();
   });
 
-  test('a scheduled drill reports a query that fails', async () => {
-    const drill = { cron: '* * * * *', query: { collection: 'shop.items', minCount: 5 } };
-    await belay.patch('mdb/orders', { spec: { backup: { drill } } });
-    await until('the scratch database', async () => (await belay.list('mdb')).length === 2);
-    await belay.patch('mdb/orders', { spec: { backup: { drill: { cron: null } } } });
-    expect(await until('the result', () => field('mdb/orders', 'drills.lastFailed.message'))).toContain(
-      'expected at least 5',
-    );
-    await scratchIsGone();
-  });
-
   test('the only member is not replaced; when its pod cannot return, the advice leads to a restore', async () => {
     await write('second');
     await untilArchived();

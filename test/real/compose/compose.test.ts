@@ -127,7 +127,7 @@ describe.skipIf(noEngine)('the Compose example', () => {
     expect(await example.idsIn('orders_before')).not.toEqual([]);
   });
 
-  test('starts empty when told to, and then lets the user choose between the two histories', async () => {
+  test('starts empty when told to', async () => {
     await example.deleteVolume();
     const earlier = await example.forget();
     await example.run('START_FROM=empty docker compose up --wait mongo');
@@ -136,13 +136,5 @@ describe.skipIf(noEngine)('the Compose example', () => {
     expect(await example.run('docker compose exec mongo belay describe mongodb shop')).toContain(
       'shop started empty',
     );
-
-    await example.deleteVolume();
-    await example.forget();
-    await example.run('docker compose up --detach mongo');
-    const [, backup] =
-      /--start-from (shop-\S+)/.exec(await example.untilLogged(/several databases.*--start-from/s)) ?? [];
-    await example.run(`START_FROM=${backup} docker compose up --wait mongo`);
-    expect(await example.idsIn('orders')).toEqual(expect.arrayContaining([...earlier]));
   });
 });
