@@ -1,5 +1,5 @@
 /**
- * Every control that changes something, used twice in a row with only a keyboard, and each kind of control also with a mouse.
+ * Every control that changes something, used twice in a row with a mouse, and each kind of control also with only a keyboard.
  * The last test compares the requests and forms with the console's source, so a new control fails until it is added here.
  */
 import path from 'node:path';
@@ -51,9 +51,13 @@ const routeOf = (request: Request): string =>
 
 beforeAll(async () => {
   const affected = [{ from: MONGODB.replace(/\d+(-\d+)?$/, '0') }];
-  const advisories = [
-    { id: 'keyboard', summary: 'A fault', kind: 'noLogin' as const, affected, source: 'this test' },
-  ];
+  const advisories = MEANS.map((id) => ({
+    id,
+    summary: 'A fault',
+    kind: 'noLogin' as const,
+    affected,
+    source: 'this test',
+  }));
   [stack, receiver, browser] = await Promise.all([
     startWithoutPbm(['local'], { BELAY_CATALOG: inlineCatalog({ ...EMPTY_CATALOG, advisories }) }),
     startReceiver(),
@@ -139,9 +143,12 @@ async function offer(...remedies: readonly object[]): Promise<void> {
   await page.goto(SHOP);
 }
 
+const userOf = (means: (typeof MEANS)[number]): ConsoleUser =>
+  means === 'mouse' ? mouseUser(page) : keyboardUser(page, errors);
+
 describe.each(MEANS)('with a %s', (name) => {
   beforeAll(() => {
-    user = name === 'mouse' ? mouseUser(page) : keyboardUser(page, errors);
+    user = userOf(name);
   });
 
   test('storages', async () => {
@@ -198,10 +205,9 @@ describe.each(MEANS)('with a %s', (name) => {
   });
 });
 
-describe('with a keyboard alone', () => {
-  const name = 'keyboard';
+describe.each(MEANS.slice(0, process.env['BELAY_ALL_KEYBOARD'] ? 2 : 1))('with a %s', (name) => {
   beforeAll(() => {
-    user = keyboardUser(page, errors);
+    user = userOf(name);
   });
 
   test('users and their operations', async () => {
@@ -257,7 +263,7 @@ describe('with a keyboard alone', () => {
 
   test('changes, and the cancellation of waiting work', async () => {
     await page.goto(`${SHOP}/configuration`);
-    await enter({ 'Recovery window': '15d' });
+    await enter({ 'Recovery window': name === 'mouse' ? '15d' : '16d' });
     await twice(button('Apply plan'), complete);
     await page.goto(`${SHOP}/advisories`);
     await send(button('Accept…', row(name)), 'Accept');
@@ -370,11 +376,12 @@ describe('with a keyboard alone', () => {
 });
 
 test('each remedy that needs no shell has a link, or a dialog whose request the API understands', async () => {
+  user = userOf('keyboard');
   const details = {
     member: 'shop-0',
     host: 'local',
     site: 'prague',
-    backup: 'keyboard-1',
+    backup: 'mouse-1',
     restore: 'earlier',
     operation: 'restart',
     storage: 'disk',
