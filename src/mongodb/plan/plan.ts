@@ -169,7 +169,7 @@ const MEMBERSHIP: readonly Planner[] = [
   planRetirement,
   unlessBackupsOnly(planStepDown),
   planSwitchover,
-  unlessBackupsOnly(planSlowPrimaries),
+  planSlowPrimaries,
 ];
 
 /**

@@ -1,6 +1,6 @@
 /** The operations RetryPatch, SkipPatch and RevertPatch. They only change the state, so they end at once. */
 
-import { ended, type OperationRule, STARTS_AT_ONCE } from '../core/operations/rule.ts';
+import { ended, type OperationRule } from '../core/operations/rule.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { patchBeforeCrashes, revertTarget } from './previousBuild.ts';
 import { nextRelease } from './release.ts';
@@ -17,8 +17,6 @@ const patchOperation = (
     input.state.patch === undefined ? null : change(input, input.state.patch);
   return {
     refuse: (input) => (changed(input) === null ? refusal : null),
-    // A running operation may be waiting for the patch.
-    ...STARTS_AT_ONCE,
     begin: (input) => ({
       work: { kind: 'Patch' },
       state: { ...input.state, patch: changed(input) ?? input.state.patch },

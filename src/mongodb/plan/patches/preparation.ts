@@ -4,13 +4,10 @@ import { PROBLEMS } from '../../../model/kinds/problemTable.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
 import { restartBlock } from '../changes/rollout/availability.ts';
 import { preflightsNeeded } from '../changes/rollout/preflight.ts';
-import { isAdopting } from '../core/activity/adoption.ts';
 import { withVersion } from '../core/activity/patch.ts';
-import { restoreStopsBackups } from '../core/activity/restore.ts';
-import { leavingShards } from '../core/activity/shardRemoval.ts';
+import { meetingOf } from '../core/activity/underWay.ts';
 import { upgradeHold } from '../core/collation.ts';
 import { isHealthy } from '../core/interpret.ts';
-import { unsettled } from '../core/operations/busy.ts';
 import { hasPendingChange, needsConfig } from '../core/pendingChange.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { isProblem } from '../core/problems.ts';
@@ -34,17 +31,13 @@ export function patchObstacle(input: PlannerInput): Obstacle | null {
 }
 
 function otherWork(input: PlannerInput): string | null {
-  const { desired, state, observed, all } = input;
+  const { desired, state, all } = input;
   if (desired.deleting !== null) return 'the database is being deleted';
   if (desired.paused || desired.suspend) return `the database is ${desired.paused ? 'paused' : 'suspended'}`;
-  if (isAdopting(state)) return 'the adoption has not ended';
-  if (restoreStopsBackups(state) || observed.restores?.length) return 'a restore or migration has not ended';
-  if (state.operation !== null) return `operation ${state.operation.name} is running`;
-  if (leavingShards(input).length > 0) return 'a shard is being removed';
   const unhealthy = all.find((view) => !isHealthy(view, all))?.member.name;
   const outdated = state.members.find((member) => hasPendingChange(input, member))?.name;
   return (
-    unsettled(input) ??
+    meetingOf(input, 'Patch').waitsFor?.text ??
     (unhealthy && `${unhealthy} is not healthy`) ??
     (outdated && `${outdated} has another change pending`) ??
     null

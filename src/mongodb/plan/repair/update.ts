@@ -1,6 +1,6 @@
 /** The state updates of repairs. */
 
-import { exclusiveRestore } from '../core/activity/restore.ts';
+import { meetingOf } from '../core/activity/underWay.ts';
 import { applyUpdates, type PlannerInput, type StateUpdate } from '../core/planner.ts';
 import type { State } from '../core/types.ts';
 import { replaceAbsentMember } from './autoReplace.ts';
@@ -36,8 +36,11 @@ const REPAIRING: readonly StateUpdate[] = [
 ];
 
 export function updateRepairs(input: PlannerInput): State {
-  const { state, desired } = input;
+  const { desired } = input;
   const held =
-    desired.deleting !== null || desired.suspend || desired.paused || exclusiveRestore(state) !== null;
+    desired.deleting !== null ||
+    desired.suspend ||
+    desired.paused ||
+    meetingOf(input, 'AutomaticRepair').waitsFor !== undefined;
   return applyUpdates(input, held ? TRACKING : REPAIRING);
 }

@@ -5,6 +5,7 @@ import { type Bytes, formatBytes } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
 import { conflictsWith } from '../../../model/mongodb/collation.ts';
 import { isAdoptionAt } from '../core/activity/adoption.ts';
+import { meetingOf } from '../core/activity/underWay.ts';
 import { icuOf } from '../core/collation.ts';
 import { setMembers } from '../core/damage.ts';
 import { type MemberView, primaryOf } from '../core/interpret.ts';
@@ -67,7 +68,8 @@ export function chooseMethod(input: PlannerInput, view: MemberView): SyncMethod 
   const logical = (reason: string): SyncMethod => ({ method: 'Logical', reason });
   if (initialSync === 'Logical') return logical('spec.initialSync is Logical');
   if (isAdoptionAt(input.state, 'BackupsOnly', 'Moving')) return logical('Belay does not run the primary');
-  if (input.state.restore?.active !== undefined) return logical('a restore is running');
+  const { refusedBy } = meetingOf(input, 'Seeding');
+  if (refusedBy !== undefined) return logical(refusedBy.text);
   const snapshots = goodBackups(input).filter(({ status }) => status.snapshot !== undefined);
   const backup = snapshots.findLast((each) => usableBytes(input, view, each).ok) ?? snapshots.at(-1);
   if (backup === undefined) return logical('the database has no usable snapshot');

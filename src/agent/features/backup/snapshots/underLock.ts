@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../../../base/error.ts';
 import { formatDuration, type Millis, SECOND } from '../../../../base/units.ts';
+import { type ActivityKind, meet, type SNAPSHOT_LOCK } from '../../../../protocol/concurrency.ts';
 import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { CloneFailure } from './clone.ts';
@@ -113,6 +114,31 @@ export async function underLock<T>(
   }
 }
 
+type Excluded = {
+  [F in keyof typeof SNAPSHOT_LOCK]: (typeof SNAPSHOT_LOCK)[F] extends 'runs' ? never : F;
+}[keyof typeof SNAPSHOT_LOCK];
+
+interface Probe {
+  readonly kind: ActivityKind;
+  readonly text: string;
+  readonly isRunning: (server: SnapshotServer) => Promise<boolean>;
+}
+
+/** How the server shows each family of work that excludes the lock. */
+const PROBES: Readonly<Record<Excluded, Probe>> = {
+  Compaction: {
+    kind: 'Compact',
+    text: 'the member is running compact, and all writes would wait for its end',
+    isRunning: (server) => server.isCompacting(),
+  },
+};
+
+async function workOn(server: SnapshotServer): Promise<readonly Probe[]> {
+  const probes = Object.values(PROBES);
+  const running = await Promise.all(probes.map(({ isRunning }) => isRunning(server)));
+  return probes.filter((_, i) => running[i]);
+}
+
 /** Throws if the member must not be locked now. Returns whether majority writes would wait for it. */
 async function checkLockable(
   member: SnapshotMember,
@@ -123,8 +149,8 @@ async function checkLockable(
   const [status, voters] = [await server.status(), await server.voters()];
   const need = needOf(status, voters, interrupts);
   if (need !== null) throw new Error(`not locked: ${need}`);
-  if (await server.isCompacting())
-    throw new Error('not locked: the member is running compact, and all writes would wait for its end');
+  const { refusedBy } = meet('SnapshotLock', await workOn(server));
+  if (refusedBy !== undefined) throw new Error(`not locked: ${refusedBy.text}`);
   return needOf(status, voters, false) !== null;
 }
 

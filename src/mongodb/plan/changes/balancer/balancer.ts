@@ -3,7 +3,6 @@
 import type { Decision, Step, StepOf } from '../../core/decisions.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { BALANCER_PROPAGATION, ROUTER_RETURN } from '../../core/limits.ts';
-import { unsettled } from '../../core/operations/busy.ts';
 import { ended, type OperationRule, RUNNING } from '../../core/operations/rule.ts';
 import { isRestarting } from '../../core/pendingChange.ts';
 import {
@@ -175,7 +174,7 @@ const balancer = (enabled: boolean): OperationRule<'StartBalancer' | 'StopBalanc
   refuse: ({ desired }) => (desired.sharded === null ? 'only a sharded cluster has a balancer' : null),
   // The rollout will restore the earlier setting, which would undo this change.
   waitFor: (input) =>
-    input.state.balancer === null ? unsettled(input) : 'the balancer is stopped during a rolling change',
+    input.state.balancer === null ? null : 'the balancer is stopped during a rolling change',
   begin: () => ({ work: { kind: 'SwitchBalancer', enabled, told: false } }),
   // An observation may be stale, so only the command's reply counts.
   progress: (_, { work }) =>

@@ -37,7 +37,6 @@ const dataMembers = ({ all }: PlannerInput): readonly MemberView[] =>
   all.filter(({ member }) => !isRouter(member));
 
 export const COMPACT: OperationRule<'Compact', 'Compact'> = {
-  afterAdoption: true,
   refuse: (input) => {
     const needed = dataMembers(input).find((view) => isRestartForbidden(view, input.all, input.desired));
     if (needed === undefined) return null;

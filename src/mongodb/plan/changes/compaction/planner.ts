@@ -2,15 +2,16 @@
  * Compacts one member at a time under a maintenance lock, secondaries first. A member keeps serving meanwhile, but it is slower,
  * and a change to the definition of the collection waits, which on a secondary holds up replication.
  */
+
 import { HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
-import { runningBackup } from '../../core/activity/backup.ts';
+import type { Activity } from '../../core/activity/activity.ts';
+import { meetingOf } from '../../core/activity/underWay.ts';
 import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
 import { findView } from '../../core/cluster.ts';
 import type { Decision, Plan, Wait } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, primaryOf, stateOf } from '../../core/interpret.ts';
 import { withJobSteps } from '../../core/jobQueue.ts';
 import { membersIn } from '../../core/memberIndex.ts';
-import { unsettled } from '../../core/operations/busy.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { Running } from '../../core/operations/types.ts';
 import {
@@ -73,8 +74,10 @@ function pauseOf({ all, desired, state, now }: PlannerInput, view: MemberView): 
 export function obstacleTo(input: PlannerInput, view: MemberView): Wait | null {
   const { name, replicaSet } = view.member;
   const members = membersIn(input.all, replicaSet);
-  const busy = unsettled(input);
-  if (busy !== null) return wait('OperationInProgress', `compaction is waiting, because ${busy}`);
+  const { waitsFor, stoppedBy } = meetingOf(input, 'CompactionJob');
+  // `planCompactionStop` holds the job for work that would stop it, so that a preview still shows the steps.
+  if (waitsFor && !stoppedBy)
+    return wait('OperationInProgress', `compaction is waiting, because ${waitsFor.text}`);
   if (!isHealthy(view, members))
     return wait('WaitingForMembers', `compaction is waiting for ${unhealthyText([view], members)}`, name);
   if (primaryOf(members) === null)
@@ -121,22 +124,34 @@ function jobEnd({ desired, state, now }: PlannerInput): Millis {
   return Math.min(limit, Math.max(windowEnd, activeOverride(desired, state, now)?.until ?? 0));
 }
 
+function withoutNewJob({ act, waits, ...plan }: Plan, { text }: Activity): Plan {
+  const steps = act?.steps.filter(({ kind }) => kind !== 'compact') ?? [];
+  return {
+    ...plan,
+    act: act && steps.length > 0 ? { ...act, steps } : null,
+    waits: [wait('OperationInProgress', `compaction is waiting, because ${text}`), ...waits],
+  };
+}
+
 /** Stops a job that is no longer wanted or safe, or that is in the way of a backup or of another disruption. */
 export function planCompactionStop(input: PlannerInput, others: Plan, definitionOf: DefinitionOf): Plan {
   const running = input.all.filter(
     ({ facts }) => facts?.compaction?.state === 'running' && !facts.compaction.isStopping,
   );
-  if (running.length === 0) return others;
+  const begins = others.act?.steps.some(({ kind }) => kind === 'compact');
+  if (running.length === 0 && !begins) return others;
+  const { stoppedBy } = meetingOf(input, 'CompactionJob');
+  const plan = begins && stoppedBy ? withoutNewJob(others, stoppedBy) : others;
   const operation = runningWork(input.state, 'Compact');
   const job = operation && !isCancelled(input, operation) ? operation.work.job : undefined;
   const own = job && findView(input, job.member);
   const yields =
-    runningBackup(input.state) !== null ||
+    stoppedBy !== undefined ||
     others.act?.steps.some((step) => definitionOf(step).disruptions(step, input).length > 0);
   const wasElected = own && job.asSecondary && stateOf(own) === 'PRIMARY';
   const wanted = own && !wasElected && !yields && pauseOf(input, own) === null ? job.id : undefined;
   const steps = running
     .filter(({ facts }) => facts?.compaction?.id !== wanted)
     .map(({ member }) => ({ kind: 'stopCompaction', member: member.name }) as const);
-  return withJobSteps(input, others, { because: 'Compacting', detail: 'stop the compaction' }, steps);
+  return withJobSteps(input, plan, { because: 'Compacting', detail: 'stop the compaction' }, steps);
 }

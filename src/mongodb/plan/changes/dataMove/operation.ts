@@ -5,7 +5,6 @@ import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
 import { isLost } from '../../core/agentJob.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
 import { hasUnacknowledgedConfig } from '../../core/interpret.ts';
-import { unsettled } from '../../core/operations/busy.ts';
 import { ended, type OperationRule, type Progress } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { Running } from '../../core/operations/types.ts';
@@ -37,8 +36,8 @@ export const MOVE_DATA: OperationRule<'MoveData', 'MoveData'> = {
     return restartRefusal(input, [member]);
   },
   // A member that does not start on its new disk can be moved again.
-  waitFor: (input, { spec }) =>
-    findView(input, spec.member)?.facts?.dataMove?.state === 'switched' ? null : unsettled(input),
+  kind: (input, { spec }) =>
+    findView(input, spec.member)?.facts?.dataMove?.state === 'switched' ? 'MoveDataAgain' : 'MoveData',
   begin: (_, { spec: { member, directory } }) => ({
     members: [member],
     work: { kind: 'MoveData', directory },

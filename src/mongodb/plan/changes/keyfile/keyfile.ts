@@ -6,7 +6,6 @@
 import { equalValues } from '../../../../base/equal.ts';
 import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig } from '../../core/interpret.ts';
 import { isImportedKey, keysIn, keysOf } from '../../core/keyIds.ts';
-import { unsettled } from '../../core/operations/busy.ts';
 import { ended, type OperationRule } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
@@ -62,7 +61,7 @@ export const ROTATE_KEYFILE: OperationRule = {
     if (keys.length > 1) return 'the previous rotation has not finished';
     const late = all.find((view) => !hasKeys(view, keys));
     return late === undefined
-      ? unsettled(input)
+      ? null
       : `${late.member.name} is not running with the current key; wait for it, or repair or replace it`;
   },
   begin: ({ state }, { uid }) => ({
@@ -88,5 +87,4 @@ export const ROTATE_KEYFILE: OperationRule = {
       ? 'the old key is being removed, so the rotation must finish'
       : withKeys(state, keys.slice(0, 1));
   },
-  afterAdoption: true,
 };

@@ -5,7 +5,6 @@ import { seriesOf } from '../../../../model/index.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import { hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
-import { unsettled } from '../../core/operations/busy.ts';
 import { ended, type OperationRule, type Progress, RUNNING } from '../../core/operations/rule.ts';
 import type { Requested, Running } from '../../core/operations/types.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict, wait } from '../../core/planner.ts';
@@ -83,9 +82,7 @@ export const RAISE_FCV: OperationRule<'RaiseFCV', 'RaiseFCV'> = {
   waitFor: (input, request) => {
     const target = targetOf(input, request);
     const differs = notOfSeries(input.all, target);
-    return differs === null
-      ? unsettled(input)
-      : `${target} requires all members to run ${target}: ${differs}`;
+    return differs === null ? null : `${target} requires all members to run ${target}: ${differs}`;
   },
   begin: (input, request) => ({ work: { kind: 'RaiseFCV', version: targetOf(input, request), told: [] } }),
   progress: (input, operation) => {
@@ -94,7 +91,6 @@ export const RAISE_FCV: OperationRule<'RaiseFCV', 'RaiseFCV'> = {
     const message = `the feature compatibility version is ${version}`;
     return raised ? ended('Succeeded', message) : withoutEffect(input, operation);
   },
-  afterAdoption: true,
 };
 
 const MAX_ATTEMPTS = 3;

@@ -1,7 +1,9 @@
 /** Moves the primary away from a disk that stays slow, and gives the agents `spec.timing.diskTimeout`. */
+
 import type { Millis } from '../../../../base/units.ts';
 import { formatMoment } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
+import { meetingOf } from '../../core/activity/underWay.ts';
 import { isVoter } from '../../core/availability/check.ts';
 import type { Decision, StepOf } from '../../core/decisions.ts';
 import {
@@ -13,7 +15,6 @@ import {
   replicaSetOf,
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
-import { runningWork } from '../../core/operations/running.ts';
 import { isUnderWay } from '../../core/pendingChange.ts';
 import { act, actOn, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { updateFacts } from '../../core/prediction/model.ts';
@@ -53,9 +54,7 @@ function reasonToStay(
   if (history && history.at <= now && now < dueAt)
     return `the next step-down is not tried before ${formatMoment(dueAt)}`;
   const isChanging = members.some(({ member }) => isUnderWay(input, member));
-  return isChanging || runningWork(state, 'Switchover') || runningWork(state, 'Compact')
-    ? 'another change is in progress'
-    : null;
+  return isChanging || meetingOf(input, 'SlowDiskStepDown').waitsFor ? 'another change is in progress' : null;
 }
 
 const fastSecondary = (

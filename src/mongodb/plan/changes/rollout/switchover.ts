@@ -72,7 +72,6 @@ const isRecovering = ({ all, now }: PlannerInput, view: MemberView | undefined):
 export const SWITCHOVER: OperationRule<'Switchover', 'Switchover'> = {
   refuse: (input, { spec }) => obstacle(input, spec.member),
   // A switchover must not wait for another member that is down or still joining.
-  waitFor: () => null,
   begin: (_, { spec }) => ({
     members: [spec.member],
     work: { kind: 'Switchover', sentAt: null, attempts: 0 },

@@ -5,7 +5,7 @@ import { type Bytes, DAY, formatDuration, HOUR, MIB, type Millis, SECOND } from 
 import { compareSeries } from '../../../../model/index.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { DrainFacts, Move, UnshardedCollection } from '../../../../protocol/shardRemoval.ts';
-import { leavingShards } from '../../core/activity/shardRemoval.ts';
+import { leavingShards, moveText } from '../../core/activity/shardRemoval.ts';
 import { type Cluster, viewsOfSet } from '../../core/cluster.ts';
 import { primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -38,9 +38,6 @@ export function nextMove(state: State, facts: DrainFacts): (Move & { readonly by
     return { command: 'moveCollection', name: collection.name, bytes: collection.bytes };
   return database === undefined ? null : { command: 'movePrimary', ...database };
 }
-
-export const moveText = ({ command, name }: Move): string =>
-  `${command === 'movePrimary' ? 'database' : 'collection'} ${name}`;
 
 type Failure = NonNullable<DrainFacts['failure']>;
 

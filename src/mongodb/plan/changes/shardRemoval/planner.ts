@@ -5,11 +5,12 @@
 
 import { formatCount, formatList, formatMoment } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
+import { FAMILIES, isOperation } from '../../../../protocol/concurrency.ts';
 import type { DrainFacts, Move } from '../../../../protocol/shardRemoval.ts';
 import { archiveBehind } from '../../core/activity/backup.ts';
-import { holdsNewShards, isSurplus, leavingShards } from '../../core/activity/shardRemoval.ts';
+import { holdsNewShards, isSurplus, leavingShards, moveText } from '../../core/activity/shardRemoval.ts';
+import { meetingOf } from '../../core/activity/underWay.ts';
 import type { Decision } from '../../core/decisions.ts';
-import { busyText } from '../../core/operations/busy.ts';
 import {
   act,
   backingOff,
@@ -30,7 +31,6 @@ import {
   isEmpty,
   isPersistent,
   moveRemedies,
-  moveText,
   nextMove,
   primariesOf,
   recipients,
@@ -85,7 +85,8 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
         manual('check the shards with sh.status()'),
       ),
     ];
-  const unfinished = restoreWait(input) ?? laterShardWait(input, last);
+  const unfinished =
+    otherWorkWait(input, 'ShardDrain', `the removal of ${leavingText(input)}`) ?? laterShardWait(input, last);
   if (unfinished !== null) return [unfinished];
   const next = leaving.find(
     (set) => drains(set) === false || (drains(set) && !state.drainingShards?.includes(set.name)),
@@ -125,13 +126,19 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
   ];
 }
 
-/** A restore needs the shards for which it was accepted. */
-function restoreWait(input: PlannerInput): Decision | null {
-  const { restore } = input.state;
-  const waits = restore?.active ?? restore?.hold ?? input.observed.restores?.[0];
-  return waits === undefined
-    ? null
-    : wait('RestoreInProgress', `the removal of ${leavingText(input)} waits for a restore`);
+/** The wait of a part of the removal for other work. */
+function otherWorkWait(
+  input: PlannerInput,
+  part: 'ShardDrain' | 'ShardMove' | 'ShardCommit',
+  what: string,
+): Decision | null {
+  const other = meetingOf(input, part).waitsFor;
+  if (other === undefined) return null;
+  const isRestore = ['Restore', 'QueuedRestore'].includes(FAMILIES[other.kind]);
+  const reason = isOperation(other.kind) ? 'OperationInProgress' : 'DisruptionInProgress';
+  return isRestore
+    ? wait('RestoreInProgress', `${what} waits for a restore`)
+    : wait(reason, `${what} waits for ${other.name}`);
 }
 
 /** Shards leave from the end, so one that is still being added goes first. */
@@ -142,7 +149,7 @@ function laterShardWait(input: PlannerInput, last: ReplicaSetState): Decision | 
   return later ? wait('WaitingForMembers', `${last.name} will be removed after ${later.name}`) : null;
 }
 
-/** Applications notice these steps, and a restart can abort them. */
+/** Applications notice these steps. The balancer stays stopped between the restarts of a rolling change. */
 function disruptionWait(input: PlannerInput, what: string): Decision | null {
   const { desired, state, now } = input;
   const closed = closedWindow(desired, state, now);
@@ -152,13 +159,9 @@ function disruptionWait(input: PlannerInput, what: string): Decision | null {
       closed.opensAt,
       `${what} waits for the maintenance window (${closed.text}), which opens at ${formatMoment(closed.opensAt)}`,
     );
-  const busy = state.members.find(({ stage }) => stage === 'reloading' || stage === 'upgrading');
-  return busy === undefined && state.balancer === null
+  return state.balancer === null
     ? null
-    : wait(
-        'DisruptionInProgress',
-        `${what} waits for the rolling change${busy ? `: ${busyText(busy)}` : ''}`,
-      );
+    : wait('DisruptionInProgress', `${what} waits for the rolling change`);
 }
 
 function moveWait(
@@ -187,7 +190,11 @@ function moveWait(
     return wait('ShardDraining', `${what} waits for a report from the primary of ${unknown.name}`);
   if (input.all.some((view) => view.database?.writablePrimary && needsSettings(input, view)))
     return wait('ShardDraining', `${what} waits for the new settings`);
-  return disruptionWait(input, what) ?? backingOff(input, 'moveData', 'cluster');
+  return (
+    disruptionWait(input, what) ??
+    otherWorkWait(input, 'ShardMove', what) ??
+    backingOff(input, 'moveData', 'cluster')
+  );
 }
 
 function commitWait(input: PlannerInput, facts: DrainFacts): Decision | null {
@@ -198,10 +205,8 @@ function commitWait(input: PlannerInput, facts: DrainFacts): Decision | null {
       'ShardDraining',
       `${facts.coordinator} still coordinates a transaction, a migration or a DDL command`,
     );
-  // An operation may be working on the members.
-  const operation = input.state.operation ?? input.state.repairs?.[0];
-  if (operation !== undefined)
-    return wait('OperationInProgress', `${what} waits for operation ${operation.name}`);
+  const other = otherWorkWait(input, 'ShardCommit', what);
+  if (other !== null) return other;
   // The removal ends the restorable range, and oplog that is not archived by then would be deleted with the shard.
   const behind = archiveBehind(input.state);
   if (behind !== undefined)

@@ -1,7 +1,7 @@
 import { DAY, formatList } from '../../../../base/units.ts';
 import type { DrainFacts } from '../../../../protocol/shardRemoval.ts';
 import { withArchiveAwaited, withShardsArchived } from '../../core/activity/backup.ts';
-import { withLeavingShards } from '../../core/activity/shardRemoval.ts';
+import { moveText, withLeavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import type { Step, StepOf } from '../../core/decisions.ts';
 import { type GuardInput, guardRouter, type Refusal, refuse } from '../../core/guard.ts';
@@ -19,7 +19,7 @@ import {
   type StepTable,
 } from '../../core/stepDefinition.ts';
 import { updateRouters } from '../../lifecycle/sharding/sharding.ts';
-import { hasDrainCommands, moveText, onlineMoves, primariesOf } from './moves.ts';
+import { hasDrainCommands, onlineMoves, primariesOf } from './moves.ts';
 import { removalDecisions } from './planner.ts';
 import { withDraining, withoutDraining, withoutShard } from './state.ts';
 import type { ShardRemovalStep } from './types.ts';

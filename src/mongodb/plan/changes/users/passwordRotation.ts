@@ -10,7 +10,6 @@ import { nextVersion } from '../../core/configDelivery.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
-import { unsettled } from '../../core/operations/busy.ts';
 import { ended, type OperationRule, RUNNING } from '../../core/operations/rule.ts';
 import type { RunningOperation } from '../../core/operations/types.ts';
 import { isStale } from '../../core/pendingChange.ts';
@@ -146,7 +145,7 @@ export const ROTATE_USERS: OperationRule<'RotateUsers', 'RotateUsers'> = {
     const outdated = input.all.find(({ facts }) => request.spec.endConnections && lacks(facts, 'lockOut'));
     return outdated === undefined ? null : upgradeAdvice(outdated.member.host, 'lockOut');
   },
-  waitFor: (input) => rotationObstacle(input) ?? unsettled(input),
+  waitFor: rotationObstacle,
   begin: (input, request) => {
     const { state } = input;
     const names = request.spec.users;

@@ -4,6 +4,7 @@ import { valueAt } from '../../../../model/schema/paths.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { Configured } from '../cluster.ts';
 import type { Desired, State } from '../types.ts';
+import type { Activity } from './activity.ts';
 
 /** Earlier than any other decision, so that a restored state cannot pause the expiry of a database that serves. */
 export const MIGRATION_EXPIRY: ExpiryGoal = { paused: true, at: 1 };
@@ -13,6 +14,9 @@ export const awaitsCutover = ({ migration }: Pick<State, 'migration'>): boolean 
   migration !== undefined && migration.cutover === undefined;
 
 export const BEFORE_CUTOVER = 'spec.migration has not been cut over yet';
+
+export const migrationsUnderWay = (state: State): readonly Activity[] =>
+  awaitsCutover(state) ? [{ kind: 'Migration', name: 'the cutover', text: BEFORE_CUTOVER }] : [];
 
 type RoleRef = { readonly role: string; readonly db: string };
 

@@ -1,10 +1,12 @@
 /** What the other features know about a restore. */
 
 import type { DataSource } from '../../../../model/index.ts';
+import { meet } from '../../../../protocol/concurrency.ts';
 import type { LastRestore } from '../../../../protocol/dataDirectory.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { MemberState, State } from '../types.ts';
-import { awaitsCutover } from './migration.ts';
+import { type Activity, activity } from './activity.ts';
+import { migrationsUnderWay } from './migration.ts';
 
 type RestoreState = NonNullable<State['restore']>;
 type RestoreStage = NonNullable<RestoreState['active']>['stage'];
@@ -51,14 +53,22 @@ export const awaitsSafetyBackup = ({ restore }: State): boolean =>
 export const isSwitchingData = ({ restore }: State): boolean =>
   restore?.reopening !== undefined || (restore?.active?.exclusive === true && restore.active.switches);
 
-/** No backups are taken or pruned while the data is incomplete, as during a migration: they would displace the good ones. */
-export function restoreStopsBackups(state: State): boolean {
-  const { active, reopening } = state.restore ?? {};
-  return (
-    !awaitsSafetyBackup(state) &&
-    ((active ?? reopening ?? damageOf(state)) !== undefined || awaitsClone(state) || awaitsCutover(state))
-  );
+export function restoresUnderWay(state: State): readonly Activity[] {
+  if (state.restore === undefined) return [];
+  const { active, preparation, reopening } = state.restore;
+  return [
+    active && activity(active.exclusive ? 'ExclusiveRestore' : 'EndingRestore', `restore ${active.name}`),
+    preparation && activity('PreparingRestore', `restore ${preparation.request.name}`),
+    (reopening ?? damageOf(state)) !== undefined &&
+      activity('FailedRestore', 'a restore', 'has not completed'),
+    awaitsClone(state) && activity('EmptyClone', 'the database', 'is being cloned'),
+  ].flatMap((each) => each || []);
 }
+
+/** No backups are taken or pruned while the data is incomplete, as during a migration: they would displace the good ones. */
+export const restoreStopsBackups = (state: State): boolean =>
+  !awaitsSafetyBackup(state) &&
+  meet('Backup', [...restoresUnderWay(state), ...migrationsUnderWay(state)]).waitsFor !== undefined;
 
 export const stopsPbmAgents = ({ restore }: State): boolean => restore?.active?.stage === 'stopPbmAgents';
 

@@ -1,4 +1,5 @@
 /** What the other features know about the removal of shards. */
+import type { Move } from '../../../../protocol/shardRemoval.ts';
 import type { Configured } from '../cluster.ts';
 import type { ReplicaSetState } from '../replicaSetState.ts';
 import { isBeforeInitiate } from '../topology.ts';
@@ -34,3 +35,6 @@ export const leavingShards = ({ desired, state }: Configured): readonly ReplicaS
 
 /** No shard is added until a removal has ended. The indexes would have a gap, or two replica sets the same name. */
 export const holdsNewShards = ({ drainingShards }: State): boolean => drainingShards !== undefined;
+
+export const moveText = ({ command, name }: Move): string =>
+  `${command === 'movePrimary' ? 'database' : 'collection'} ${name}`;

@@ -1,6 +1,5 @@
 import { isTakingOver } from '../activity/adoption.ts';
-import type { PlannerInput } from '../planner.ts';
-import type { MemberStage, MemberState } from '../types.ts';
+import type { MemberStage, MemberState, State } from '../types.ts';
 
 /** Stage names alone can mislead: a `healthy` member does not vote yet. */
 const ABOUT: Readonly<Record<MemberStage, string>> = {
@@ -18,8 +17,8 @@ const ABOUT: Readonly<Record<MemberStage, string>> = {
 export const busyText = ({ name, stage, seed }: Pick<MemberState, 'name' | 'stage' | 'seed'>): string =>
   `${name} ${seed && stage !== 'removing' ? 'is being seeded from a snapshot' : ABOUT[stage]}`;
 
-/** What an operation that needs a settled cluster waits for, or null. Those that change membership have their own checks. */
-export function unsettled({ state }: PlannerInput): string | null {
+/** Why the cluster is not settled, or null. */
+export function unsettled(state: State): string | null {
   if (isTakingOver(state) || state.replicaSets.some((r) => r.stage !== 'ready'))
     return 'the cluster is not initialized yet';
   const busy = state.members.filter((m) => m.stage !== 'active' && !m.excluded);

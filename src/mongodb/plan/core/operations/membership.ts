@@ -1,42 +1,33 @@
-/** Whether members may join and leave while an operation runs. */
+/** How far other work holds back scaling. */
 
+import { type ActivityKind, isOperation, meet } from '../../../../protocol/concurrency.ts';
+import { workUnderWay } from '../activity/underWay.ts';
+import type { Cluster } from '../cluster.ts';
 import { groupsOf } from '../topology.ts';
 import type { Desired, MemberStage, State } from '../types.ts';
-import type { OperationWork } from './types.ts';
 
-const HOLDS_MEMBERSHIP: Readonly<Record<OperationWork['kind'], boolean>> = {
-  Restart: true,
-  RotateTLS: true,
-  RotateUsers: true,
-  RotateKeyfile: true,
-  RaiseFCV: true,
-  SwitchBalancer: true,
-  Switchover: false,
-  Suspension: false,
-  Replace: false,
-  ReplaceVolume: false,
-  Resync: false,
-  Compact: false,
-  MoveData: false,
-  Kill: false,
-  ForceReconfig: false,
-  ResumeExpiry: false,
-  SetTtls: false,
-  AcceptDataLoss: false,
-  Patch: false,
-  Adoption: false,
-  Cutover: false,
-  RestartMigration: false,
-};
+/** A replacement lets routers be added, and an operation lets a small group grow. Other work has no exception. */
+type Hold = 'replacement' | 'operation' | 'everything';
+
+function holdOf(kind: ActivityKind): Hold {
+  if (kind === 'Replace' || kind === 'Move' || kind === 'Replacement') return 'replacement';
+  return isOperation(kind) ? 'operation' : 'everything';
+}
+
+export const scalingWaitsFor = (cluster: Cluster, hold: Hold): boolean =>
+  meet(
+    'Scaling',
+    workUnderWay(cluster).filter(({ kind }) => holdOf(kind) === hold),
+  ).waitsFor !== undefined;
 
 /**
- * Whether the running operation prevents scaling this group. A group without fault tolerance may still grow, because
+ * Whether a running operation prevents scaling this group. A group without fault tolerance may still grow, because
  * the operation may need the new members.
  */
-export const holdsMembership = (state: State, desired: Desired, group: string): boolean =>
-  state.operation !== null &&
-  HOLDS_MEMBERSHIP[state.operation.work.kind] &&
-  !growsFromFew(state, desired, group);
+export const holdsMembership = (cluster: Cluster, group: string): boolean =>
+  cluster.state.operation !== null &&
+  scalingWaitsFor(cluster, 'operation') &&
+  !growsFromFew(cluster.state, cluster.desired, group);
 
 /** The smallest group sizes that tolerate one unavailable member. */
 const ENOUGH = 3;

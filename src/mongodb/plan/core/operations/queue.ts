@@ -2,50 +2,31 @@
 
 import { definedFields } from '../../../../base/records.ts';
 import type { Millis } from '../../../../base/units.ts';
-import type { OperationType } from '../../../../model/index.ts';
-import { adoptionObstacle, replacesStandalone, staysWithOwner } from '../activity/adoption.ts';
-import { exclusiveRestore } from '../activity/restore.ts';
+import { meet, type OperationKind, queuedType } from '../../../../protocol/concurrency.ts';
+import type { Activity } from '../activity/activity.ts';
+import { meetingOf, operationsUnderWay, rowOfRunning } from '../activity/underWay.ts';
 import { endWaitText } from '../obstacle.ts';
 import { type PlannerInput, withState } from '../planner.ts';
-import { cancelOperationText, resumeText, unpauseText } from '../remedyScope.ts';
+import { resumeText, unpauseText } from '../remedyScope.ts';
 import type { Observed, State } from '../types.ts';
-import { unsettled } from './busy.ts';
 import { end, endedBeforeStart, isEnded, pruneEnded } from './ended.ts';
 import { overrideWindows } from './overrideWindows.ts';
 import type { OperationRules } from './rule.ts';
 import { runningOperations, withOperations, withUpdatedOperation } from './running.ts';
 import type { EndedOperation, OperationRequest, RunningOperation } from './types.ts';
 
-const isRepair = (rules: OperationRules, input: PlannerInput, request: OperationRequest): boolean =>
-  rules.forRequest(input, request)?.isRepair?.(input, request) === true;
+/** The request's row in `protocol/concurrency.ts`. */
+function kindOf(rules: OperationRules, input: PlannerInput, request: OperationRequest): OperationKind {
+  return rules.forRequest(input, request)?.kind?.(input, request) ?? queuedType(request.spec.type);
+}
+
+const awaitedOperation = (
+  rules: OperationRules,
+  input: PlannerInput,
+  request: OperationRequest,
+): Activity | undefined => meet(kindOf(rules, input, request), operationsUnderWay(input)).waitsFor;
 
 const isRunning = (state: State, uid: string): boolean => runningOperations(state).some((o) => o.uid === uid);
-
-/**
- * The operations that a backups-only adoption allows. They change only Belay's own member and user, or
- * the collections that Belay has restored.
- */
-const BACKUP_MEMBER_OPERATIONS: readonly string[] = [
-  'Restart',
-  'Resync',
-  'Replace',
-  'Move',
-  'MoveData',
-  'AbortAdoption',
-  'ResumeAdoption',
-  'ResumeExpiry',
-] satisfies OperationType[];
-
-/** The operations that leave the data in the files to which a standalone server can return. */
-const STANDALONE_OPERATIONS: readonly string[] = [
-  'FinishAdoption',
-  'AbortAdoption',
-  'ResumeAdoption',
-  'Restart',
-  'RotateUsers',
-  'RotateTLS',
-  'ResumeExpiry',
-] satisfies OperationType[];
 
 /** Why the operation is impossible as requested, or null. */
 export function refusalOf(
@@ -53,17 +34,13 @@ export function refusalOf(
   input: PlannerInput,
   request: OperationRequest,
 ): string | null {
-  const { spec } = request;
-  if (spec.type === 'OverrideWindows')
-    return input.desired.windows.length === 0 ? 'the cluster has no maintenance windows' : null;
+  const other = meetingOf(input, kindOf(rules, input, request)).refusedBy?.text ?? null;
+  if (request.spec.type === 'OverrideWindows')
+    return input.desired.windows.length === 0 ? 'the cluster has no maintenance windows' : other;
   const rule = rules.forRequest(input, request);
   if (rule === undefined) return 'is not supported in this version of Belay';
   if (rule.reached?.(input, request)) return null;
-  const needsOwnSet = staysWithOwner(input) && !BACKUP_MEMBER_OPERATIONS.includes(spec.type);
-  const leavesFiles = replacesStandalone(input.state) && !STANDALONE_OPERATIONS.includes(spec.type);
-  const shared =
-    rule.afterAdoption || needsOwnSet || leavesFiles ? adoptionObstacle(input.state, input.desired) : null;
-  return shared ?? rule.refuse?.(input, request) ?? null;
+  return other ?? rule.refuse?.(input, request) ?? null;
 }
 
 export function advanceQueue(rules: OperationRules, input: PlannerInput): State {
@@ -132,21 +109,21 @@ function advanceRunning(rules: OperationRules, input: PlannerInput, before: Runn
   return stopOperation(left, operation, { state: 'Cancelled', message: 'cancelled on request' }, now);
 }
 
-/** A later Resume supersedes a running Suspend, which may itself be waiting, and vice versa. */
+/** The later request that stops the operation, as a Resume does a Suspend. */
 function supersededBy(
   { state, observed }: PlannerInput,
   operation: RunningOperation,
 ): OperationRequest | undefined {
-  if (operation.work.kind !== 'Suspension') return undefined;
-  const opposite = operation.work.suspend ? 'Resume' : 'Suspend';
   const own = observed.requests.find((r) => r.uid === operation.uid);
-  return observed.requests.find(
-    (r) =>
-      r.spec.type === opposite &&
-      !r.cancelRequested &&
-      !isEnded(state, r.uid) &&
-      r.createdAt >= (own?.createdAt ?? operation.startedAt),
-  );
+  const later = observed.requests
+    .filter(
+      (r) =>
+        !r.cancelRequested &&
+        !isEnded(state, r.uid) &&
+        r.createdAt >= (own?.createdAt ?? operation.startedAt),
+    )
+    .map((request) => ({ kind: queuedType(request.spec.type), request }));
+  return meet(rowOfRunning(operation), later).stoppedBy?.request;
 }
 
 function beginNext(rules: OperationRules, input: PlannerInput): State {
@@ -154,7 +131,7 @@ function beginNext(rules: OperationRules, input: PlannerInput): State {
   const open = observed.requests.filter((r) => !isEnded(state, r.uid) && !isRunning(state, r.uid));
   // Operations that wait for the cluster to resume must not block the Resume.
   const request = input.desired.suspend ? open.find(isSuspension) : nextOf(rules, input, open);
-  if (request === undefined || (state.operation !== null && !isRepair(rules, input, request))) return state;
+  if (request === undefined || awaitedOperation(rules, input, request) !== undefined) return state;
   const rule = rules.forRequest(input, request);
   const reached = rule?.reached?.(input, request);
   if (reached)
@@ -180,11 +157,9 @@ function nextOf(
 ): OperationRequest | undefined {
   const [first, ...others] = open;
   if (first === undefined || obstacleOf(rules, input, first) === null) return first;
-  return (
-    others.find(
-      (r) => (r.spec.type === 'Replace' || isRepair(rules, input, r)) && obstacleOf(rules, input, r) === null,
-    ) ?? first
-  );
+  const overtakes = (r: OperationRequest): boolean =>
+    r.spec.type === 'Replace' || meet(kindOf(rules, input, r), [{ kind: 'Restart' }]).waitsFor === undefined;
+  return others.find((r) => overtakes(r) && obstacleOf(rules, input, r) === null) ?? first;
 }
 
 export interface OperationProgress {
@@ -221,15 +196,14 @@ export function waitOf(rules: OperationRules, input: PlannerInput, request: Oper
 /** Why the operation could not start even if it were first in the queue. */
 function obstacleOf(rules: OperationRules, input: PlannerInput, request: OperationRequest): string | null {
   const { state, desired } = input;
-  const { operation } = state;
   if (isRunning(state, request.uid)) return null;
-  if (operation !== null && !isRepair(rules, input, request))
-    return `waiting for operation ${operation.name} to finish; ${endWaitText(cancelOperationText(desired, operation.name))}`;
-  const restore = exclusiveRestore(state);
-  const rule = rules.forRequest(input, request);
-  if (restore !== null && !rule?.duringRestore) return `restore ${restore} is running`;
+  const other = meetingOf(input, kindOf(rules, input, request)).waitsFor;
+  if (other?.command !== undefined)
+    return `waiting for ${other.name} to finish; ${endWaitText(other.command)}`;
+  // A pause, a suspension or the rule's own reason says more than the members' stages do.
+  if (other !== undefined && other.kind !== 'Rollout' && other.kind !== 'Scaling') return other.text;
   if (desired.paused) return `the cluster is paused; the operation starts after ${unpauseText(desired)}`;
   if (desired.suspend && !isSuspension(request))
     return `the cluster is suspended; the operation starts after ${resumeText(desired)}`;
-  return (rule?.waitFor ?? unsettled)(input, request);
+  return rules.forRequest(input, request)?.waitFor?.(input, request) ?? other?.text ?? null;
 }

@@ -1,4 +1,5 @@
 import type { OperationType } from '../../../../model/index.ts';
+import type { OperationKind } from '../../../../protocol/concurrency.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { State } from '../types.ts';
 import type {
@@ -35,10 +36,10 @@ export interface OperationRule<Type extends OperationType = OperationType, Kind 
   reached?(input: PlannerInput, request: Requested<Type>): string | null;
   /** Why the operation is impossible, or null. It then fails without changing anything. */
   refuse?(input: PlannerInput, request: Requested<Type>): string | null;
-  /** Why the operation must stay Waiting, or null. By default, it waits for a settled cluster. */
+  /** Why the operation must stay Waiting, or null. Its waits for other work are in `protocol/concurrency.ts`. */
   waitFor?(input: PlannerInput, request: Requested<Type>): string | null;
-  /** The operation repairs damage, so it starts beside a running one. */
-  isRepair?(input: PlannerInput, request: Requested<Type>): boolean;
+  /** The request's row in that table. By default, its type. */
+  kind?(input: PlannerInput, request: Requested<Type>): OperationKind;
   /** Fixes the operation's parameters and target members, and may update the state. */
   begin(
     input: PlannerInput,
@@ -50,14 +51,7 @@ export interface OperationRule<Type extends OperationType = OperationType, Kind 
    * By default, nothing is undone.
    */
   cancel?(input: PlannerInput, operation: Running<Kind>): State | string | null;
-  /** Refused during an adoption: it would shut out the external members, or stop the members that they depend on. */
-  readonly afterAdoption?: true;
-  /** The operation does not wait for a restore, because the restore may be waiting for the operation. */
-  readonly duringRestore?: true;
 }
-
-/** For an operation that waits neither for a settled cluster nor for a running operation. */
-export const STARTS_AT_ONCE = { waitFor: () => null, isRepair: () => true } as const;
 
 /** Finds the rule of any feature's operation. */
 export interface OperationRules {

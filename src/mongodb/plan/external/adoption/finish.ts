@@ -104,7 +104,7 @@ export function finishRefusal(input: PlannerInput): string | null {
 export function finishWait(input: PlannerInput): string | null {
   const unhealthy = input.all.filter((view) => !isHealthy(view, input.all));
   const why =
-    unsettled(input) ??
+    unsettled(input.state) ??
     (unhealthy.length > 0 ? `waiting for ${unhealthyText(unhealthy, input.all)}` : null) ??
     obstacles(input).find((decision) => decision.kind === 'wait')?.detail;
   return why === undefined

@@ -3,7 +3,7 @@
 import { hasKeys, usesImportedKey } from '../../changes/keyfile/keyfile.ts';
 import { isAdoptionAt, replacesStandalone } from '../../core/activity/adoption.ts';
 import { keysOf } from '../../core/keyIds.ts';
-import { ended, type OperationRule, RUNNING, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
+import { ended, type OperationRule, RUNNING } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
@@ -24,7 +24,6 @@ function notAdopting({ state }: PlannerInput): string | null {
 
 /** If it is cancelled, the adoption finishes without it. */
 export const FINISH_ADOPTION: OperationRule = {
-  ...STARTS_AT_ONCE,
   reached: (input) => (isAdoptionAt(input.state, 'Finished') ? notAdopting(input) : null),
   refuse: (input) => {
     if (isAdoptionAt(input.state, 'AwaitingFinish'))
@@ -69,7 +68,6 @@ export function abortRefusal(input: Omit<PlannerInput, 'all'>): string | null {
 }
 
 export const ABORT_ADOPTION: OperationRule = {
-  ...STARTS_AT_ONCE,
   refuse: (input) =>
     notAdopting(input) ?? (isAdoptionAt(input.state, 'Aborted') ? null : abortRefusal(input)),
   begin: begin((state) =>
@@ -99,7 +97,6 @@ export const ABORT_ADOPTION: OperationRule = {
 };
 
 export const RESUME_ADOPTION: OperationRule = {
-  ...STARTS_AT_ONCE,
   refuse: (input) => {
     if (replacesStandalone(input.state))
       return 'the adoption of a standalone server continues by itself; after an abort, adopt it again';

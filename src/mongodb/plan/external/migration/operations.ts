@@ -6,13 +6,7 @@ import { DEFAULT_CUTOVER_TIMEOUT, waitsForClients } from '../../../../model/kind
 import { parseDuration } from '../../../../model/schema/quantity.ts';
 import { isLastRound } from '../../../../protocol/migration.ts';
 import { awaitsCutover, bypassesWriteBlock } from '../../core/activity/migration.ts';
-import {
-  ended,
-  type OperationRule,
-  type Progress,
-  RUNNING,
-  STARTS_AT_ONCE,
-} from '../../core/operations/rule.ts';
+import { ended, type OperationRule, type Progress, RUNNING } from '../../core/operations/rule.ts';
 import type { Running } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
@@ -98,7 +92,6 @@ function beforeCutover(input: PlannerInput, operation: Running<'Cutover'>): Prog
 
 /** Finishes a migration. It does not wait for a rollout, because applications may be stopped already. */
 export const CUTOVER: OperationRule<'Cutover', 'Cutover'> = {
-  ...STARTS_AT_ONCE,
   reached: ({ state, desired }) =>
     state.migration === undefined || awaitsCutover(state) || runningCutover(state)
       ? null
@@ -140,7 +133,6 @@ export const CUTOVER: OperationRule<'Cutover', 'Cutover'> = {
 };
 
 export const RESTART_MIGRATION: OperationRule = {
-  ...STARTS_AT_ONCE,
   refuse: commonRefusal,
   begin: ({ state }, { uid }) => ({
     work: { kind: 'RestartMigration' },

@@ -190,8 +190,6 @@ export const FORCE_RECONFIG: OperationRule<'ForceReconfig', 'ForceReconfig'> = {
     lostSets(input).length === 0
       ? 'no replica set is confirmed to have lost its majority; a reconfiguration cannot be forced while a replica set has a primary, can elect one, or is in an unknown state'
       : null,
-  waitFor: () => null,
-  isRepair: ({ state }) => runningWork(state, 'ForceReconfig') === undefined,
   begin: (input) => {
     const found = lostSets(input);
     const [first = { replicaSet: '', via: '', keep: [] }, ...others] = found.map(

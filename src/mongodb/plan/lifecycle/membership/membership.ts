@@ -171,9 +171,8 @@ function archiveWait(input: PlannerInput, { views, rows }: ManagedSet, work: Cha
 
 /** The first change of a repair that is safe now. It overtakes other changes and operations, which may be waiting for it. */
 function repairWork(input: PlannerInput, set: ManagedSet): Work | null {
-  const { state, desired } = input;
   const { views: members, config } = set;
-  const held = holdsMembership(state, desired, config._id);
+  const held = holdsMembership(input, config._id);
   const isBroken = (name: string): boolean =>
     members.every((v) => v.member.name !== name || isDamaged(input, v));
   const staying = members.filter(({ member }) => member.stage !== 'removing');
@@ -202,8 +201,7 @@ function repairWork(input: PlannerInput, set: ManagedSet): Work | null {
 
 function workOn(input: PlannerInput, set: ManagedSet): Work | null {
   // Settings are corrected even during an operation, which may be waiting for a vote.
-  if (holdsMembership(input.state, input.desired, set.views[0]?.member.replicaSet ?? ''))
-    return settle(input, set);
+  if (holdsMembership(input, set.views[0]?.member.replicaSet ?? '')) return settle(input, set);
   const moving = leave(set) ?? join(input, set);
   const substitute = set.views.find((v) => v.member.replacement && v.member.stage !== 'removing');
   const adjusted = moving === null ? null : adjust(input, set);
@@ -360,7 +358,7 @@ function adjust(input: PlannerInput, set: ManagedSet, changesVotes = true): Work
   const makesRoom = votersOf(set.rows).length >= MAX_VOTERS && awaited.some(isWell);
   // During an operation, the spec's new voters may not exist yet, and the operation may need every vote.
   const slots = groupsOf(input.desired).find(({ name }) => name === set.config._id)?.component.members ?? [];
-  const fewestVoters = holdsMembership(input.state, input.desired, set.config._id)
+  const fewestVoters = holdsMembership(input, set.config._id)
     ? slots.filter(({ votes }) => votes === 1).length
     : 0;
   const changed: string[] = [];

@@ -4,7 +4,7 @@ import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
 import { mayHoldOnlyCopy } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
-import { ended, type OperationRule, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
+import { ended, type OperationRule } from '../../core/operations/rule.ts';
 import { memberBlocked, type PlannerInput } from '../../core/planner.ts';
 import { withMember } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
@@ -34,7 +34,7 @@ export function awaitConsent(input: PlannerInput, { name }: MemberState): readon
 
 /** AcceptDataLoss, while such members wait. */
 export const ACCEPT_VOLUME_LOSS: OperationRule = {
-  ...STARTS_AT_ONCE,
+  kind: () => 'AcceptMemberLoss',
   begin: (input) => ({
     work: { kind: 'AcceptDataLoss' },
     state: membersAwaitingConsent(input).reduce(

@@ -1,13 +1,11 @@
 /** Adds members to the state and marks surplus ones, so that each group has the size that the spec asks for. */
 
-import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { holdsNewShards } from '../../core/activity/shardRemoval.ts';
 import { hasDamagedFiles } from '../../core/damage.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, views } from '../../core/interpret.ts';
 import { isChangingAddress } from '../../core/localhost.ts';
 import { membersIn } from '../../core/memberIndex.ts';
-import { holdsMembership } from '../../core/operations/membership.ts';
-import { runningWork } from '../../core/operations/running.ts';
+import { holdsMembership, scalingWaitsFor } from '../../core/operations/membership.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import {
   everyMember,
@@ -28,22 +26,19 @@ import { removableMembers, type SiteChanges, siteChanges } from './sites.ts';
  * Adds members and shards with new indexes, and marks surplus members: excluded and damaged ones, then from the last
  * position down.
  */
-export function updateScale({ state, desired, observed }: PlannerInput): State {
-  if (exclusiveRestore(state) !== null) return state;
+export function updateScale(input: PlannerInput): State {
+  const { state, desired, observed } = input;
+  if (scalingWaitsFor(input, 'everything')) return state;
   if (desired.suspend && desired.deleting === null) return deferRemovals(state, observed);
   if (desired.deleting !== null) return state;
-  // Scaling waits for a replacement to finish.
-  const replacing =
-    runningWork(state, 'Replace') !== undefined ||
-    state.members.some((m) => m.replacement !== undefined && m.stage !== 'removing');
-  if (replacing) return withMoreRouters(state, desired);
+  if (scalingWaitsFor(input, 'replacement')) return withMoreRouters(state, desired);
   return groupsOf(desired)
-    .filter(({ name }) => !holdsMembership(state, desired, name))
+    .filter(({ name }) => !holdsMembership(input, name))
     .filter(
       ({ name, role }) =>
         !holdsNewShards(state) || role === 'router' || state.replicaSets.some((set) => set.name === name),
     )
-    .reduce((next, group) => scaleGroup(next, desired, group, observed), dropRevertedShards(state, desired));
+    .reduce((next, group) => scaleGroup(next, desired, group, observed), dropRevertedShards(input));
 }
 
 /** Routers are added even during a replacement: a sole router cannot restart with the new config server list. */
@@ -57,14 +52,15 @@ function withMoreRouters(state: State, desired: Desired): State {
 }
 
 /** Drops a shard that was removed from the spec before any of its members was provisioned or, if removal is allowed, initiated. */
-function dropRevertedShards(state: State, desired: Desired): State {
+function dropRevertedShards(input: PlannerInput): State {
+  const { state, desired } = input;
   const wanted = new Set(groupsOf(desired).map(({ name }) => name));
   const isGoing = (m: MemberState): boolean =>
     m.stage === 'removing' || isUnprovisioned(m) || desired.sharded?.keptShards !== undefined;
   const backed = state.replicaSets
     .filter((set) => !wanted.has(set.name) && isBeforeInitiate(set) && !set.registered)
     .map(({ name }) => ({ name, members: everyMember(state).filter((m) => m.replicaSet === name) }))
-    .filter(({ name, members }) => !holdsMembership(state, desired, name) && members.every(isGoing));
+    .filter(({ name, members }) => !holdsMembership(input, name) && members.every(isGoing));
   const going = backed.flatMap(({ members }) => members.filter((m) => m.stage !== 'removing'));
   const gone = new Set(backed.filter(({ members }) => members.length === 0).map(({ name }) => name));
   const next = withRemoved(state, going);

@@ -15,7 +15,6 @@ const rule = (suspend: boolean): OperationRule<'Suspend' | 'Resume', 'Suspension
     const isResuming = state.suspended || state.phase === 'suspended' || state.resumingSince !== undefined;
     return isResuming ? null : 'the cluster is not suspended';
   },
-  waitFor: () => null,
   begin: ({ state, desired }) => ({
     members: state.members.map((m) => m.name),
     work: { kind: 'Suspension', suspend, told: desired.suspend === suspend ? desired.generation : null },
@@ -30,7 +29,7 @@ const rule = (suspend: boolean): OperationRule<'Suspend' | 'Resume', 'Suspension
       : `spec.suspend is already ${suspend}; use ${suspend ? 'belay resume' : 'belay suspend'} to revert it`,
 });
 
-export const SUSPEND: OperationRule = { ...rule(true), afterAdoption: true };
+export const SUSPEND = rule(true);
 export const RESUME = rule(false);
 
 /** A removed member counts as done. */

@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
+import { meet } from '../../../../protocol/concurrency.ts';
 import { sentJobs } from '../../core/activity/backup.ts';
 import { awaitsTerm } from '../../core/activity/clients.ts';
 import { isForking, isLeavingDirectory } from '../../core/activity/forks.ts';
@@ -42,12 +43,13 @@ import {
   otherWork,
   type QueueInput,
   queueReason,
+  workBesideBackup,
 } from './queue.ts';
 import { requestedLock } from './snapshots/snapshotLock.ts';
 import { failingUpload, snapshotTask } from './snapshots/snapshots.ts';
 import { backedUpSets, backupState, isContinuous, managedUsersOf } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, RunningJob, Yielding } from './types.ts';
-import { runningRepair, yieldingTo } from './yielding.ts';
+import { yieldingTo } from './yielding.ts';
 
 export function planBackups(input: QueueInput, others: Plan): Plan {
   const { observed, desired, state, now } = input;
@@ -122,8 +124,8 @@ export function activeBackup({ state }: PlannerInput, steps: readonly Step[]): s
  * state. A repair has one only while the backup holds up its next step.
  */
 function yieldingFor(input: QueueInput, others: Plan): Yielding | undefined {
-  const repair = conflictsWithBackup(input, others) ? runningRepair(input.state) : null;
-  return backupState(input.state).job?.yielding ?? (repair === null ? undefined : yieldingTo(input, repair));
+  const repair = conflictsWithBackup(input, others) && meet('Backup', workBesideBackup(input)).stoppedBy;
+  return backupState(input.state).job?.yielding ?? (repair ? yieldingTo(input, repair.name) : undefined);
 }
 
 function backupSteps(

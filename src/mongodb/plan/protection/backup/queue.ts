@@ -4,12 +4,14 @@
  */
 
 import { HOUR, type Millis } from '../../../../base/units.ts';
-import { isPersistent, moveText, retryDelay } from '../../changes/shardRemoval/moves.ts';
+import { FAMILIES, isOperation, meet } from '../../../../protocol/concurrency.ts';
+import { isPersistent, retryDelay } from '../../changes/shardRemoval/moves.ts';
+import { type Activity, activity } from '../../core/activity/activity.ts';
 import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import { awaitsSafetyBackup, restoreStopsBackups } from '../../core/activity/restore.ts';
+import { workUnderWay } from '../../core/activity/underWay.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { hasEnded } from '../../core/interpret.ts';
-import { busyText } from '../../core/operations/busy.ts';
 import { type PlannerInput, wait } from '../../core/planner.ts';
 import type { ProblemDraft } from '../../core/problems.ts';
 import type { DefinitionOf } from '../../core/stepDefinition.ts';
@@ -67,6 +69,10 @@ export function holdForJob(input: QueueInput, plan: Plan): Plan {
   return heldUntil(plan, 'a backup job to finish');
 }
 
+/** The safety backup is a part of its restore. */
+export const workBesideBackup = (input: PlannerInput): readonly Activity[] =>
+  workUnderWay(input).filter(({ kind }) => FAMILIES[kind] !== 'Restore' || !awaitsSafetyBackup(input.state));
+
 /** The rollout, operation or maintenance task that goes before a queued backup. */
 export function otherWork(input: QueueInput, plan: Plan): string | null {
   const { state, observed } = input;
@@ -74,17 +80,22 @@ export function otherWork(input: QueueInput, plan: Plan): string | null {
   const task =
     observed.maintenance?.[0]?.task ?? observed.handOvers?.[0]?.task ?? observed.backup?.waitingTask;
   if (task != null) return `maintenance task ${task}`;
-  const idle = plan.waits.some(({ on }) => on === 'MaintenanceWindow' || on === 'IndexBuildRunning');
-  if (state.operation !== null && !idle) return `operation ${state.operation.name}`;
-  const member = state.members.find(({ stage }) => stage === 'reloading' || stage === 'upgrading');
-  if (member !== undefined) return `a rollout: ${busyText(member)}`;
+  const moving = workUnderWay(input).filter((other) => !isIdle(input, plan, other));
+  const between = plan.waits.find(({ on }) => on === 'ClientsLookAgain' || on === 'BalancerFinishing');
+  const next = conflictsWithBackup(input, plan) ? plan.act : between;
+  const coming = next ? [activity('Rollout', `a rollout: ${next.detail}`)] : [];
+  return meet('Backup', [...moving, ...coming]).defersTo?.name ?? null;
+}
+
+/** An operation that waits for a window, or a drain that only the balancer works on, may take days. */
+function isIdle({ state, observed }: PlannerInput, plan: Plan, { kind }: Activity): boolean {
+  if (isOperation(kind))
+    return plan.waits.some(({ on }) => on === 'MaintenanceWindow' || on === 'IndexBuildRunning');
+  if (kind !== 'ShardRemoval') return false;
   const { problem, facts: { failure } = {} } = observed.drain ?? {};
   const retries = failure && !isPersistent(failure) && failure.ageMillis < retryDelay(failure);
   const betweenMoves = state.lastMove !== undefined && (problem !== undefined || retries);
-  if (betweenMoves || plan.act?.because === 'ShardRemoval') return 'the removal of a shard';
-  if (conflictsWithBackup(input, plan)) return `a rollout: ${plan.act?.detail}`;
-  const between = plan.waits.find(({ on }) => on === 'ClientsLookAgain' || on === 'BalancerFinishing');
-  return between === undefined ? null : `a rollout: ${between.detail}`;
+  return !betweenMoves && plan.act?.because !== 'ShardRemoval';
 }
 
 export const notConfigured = ({ desired }: PlannerInput): ProblemDraft => ({
@@ -102,8 +113,10 @@ export function databaseObstacle(
   if (desired.deleting !== null) return { code: 'BackupsEnded', message: 'the database is being deleted' };
   if (desired.paused) return { code: 'BackupsPaused', message: 'the database is paused' };
   if (desired.suspend) return { code: 'BackupsSuspended', message: 'the database is suspended' };
-  if (awaitsCutover(state)) return { code: 'BackupsAwaitCutover', message: BEFORE_CUTOVER };
-  if (restoreStopsBackups(state)) return { code: 'BackupsAwaitRestore', message: 'a restore is in progress' };
+  if (restoreStopsBackups(state))
+    return awaitsCutover(state)
+      ? { code: 'BackupsAwaitCutover', message: BEFORE_CUTOVER }
+      : { code: 'BackupsAwaitRestore', message: 'a restore is in progress' };
   return method.agentObstacle(input, (view) => hasAcknowledged(input, view));
 }
 
@@ -111,8 +124,9 @@ export function databaseObstacle(
 export function queueReason(input: PlannerInput, backup: BackupRequest, busy: string | null): string | null {
   const { task, lockWait } = backupState(input.state).job ?? {};
   if (task?.kind === 'backup') return `waiting for backup ${task.name}${lockWait ? `: ${lockWait}` : ''}`;
-  const moving = input.observed.drain?.facts?.moving;
-  if (moving !== undefined) return `waiting for the move of ${moveText(moving)}`;
+  const other = meet('Backup', workBesideBackup(input)).waitsFor;
+  // `databaseObstacle` names a restore or a migration.
+  if (other !== undefined && !restoreStopsBackups(input.state)) return `waiting for ${other.name}`;
   if (busy !== null && waitedFor(input, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
   const storage = storageNameOf(input, backup);
   const method = methodFor(input, backup);

@@ -1,7 +1,6 @@
 /** An automatic backup is cancelled for a restore or a repair that it holds up, and is taken again afterwards. */
 
 import type { Millis } from '../../../../base/units.ts';
-import type { WorkKind } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 import { BASE_SCHEDULE, backupsOf } from './catalog/backups.ts';
@@ -9,16 +8,6 @@ import { scheduleOn } from './desired.ts';
 import { baseRecordsOf, withBaseRecords } from './destinations.ts';
 import { backupState, withBackup } from './state.ts';
 import type { RunningJob, Yielding } from './types.ts';
-
-const REPAIRS: readonly WorkKind[] = ['Kill', 'Resync', 'Replace', 'ReplaceVolume', 'Switchover'];
-
-/** The running operation, if it mends or leaves one member. A rolling restart of all members can wait. */
-export function runningRepair({ operation }: State): string | null {
-  if (operation === null) return null;
-  const { work, members, name } = operation;
-  const isRepair = REPAIRS.includes(work.kind) || (work.kind === 'Restart' && members.length === 1);
-  return isRepair ? `operation ${name}` : null;
-}
 
 /**
  * The record with which the running backup yields to a request. Undefined if a person has asked for

@@ -3,8 +3,7 @@
 import { formatBytes } from '../../../../base/units.ts';
 import type { RestoreNames } from '../../../../model/kinds/restoreNames.ts';
 import { JOB_MEMORY, type RecoveryReport } from '../../../../protocol/recovery.ts';
-import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
-import { awaitsClone } from '../../core/activity/restore.ts';
+import { type Activity, asObstacle } from '../../core/activity/activity.ts';
 import { recoveryOf } from '../../core/agentJob.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
 import { stoppedObstacle, withCommand } from '../../core/obstacle.ts';
@@ -97,15 +96,11 @@ export function collectionProblems(
 
 export const NO_PRIMARY = 'the database has no primary';
 
-/** Why nothing can be copied into the database now. */
-export function databaseObstacle(input: PlannerInput): string | null {
-  const { state, desired } = input;
-  const full = state.restore?.active ?? state.restore?.preparation?.request;
-  const stopped = withCommand(stoppedObstacle(desired));
-  if (stopped !== null) return stopped;
-  if (full !== undefined) return `restore ${full.name} is running`;
-  if (awaitsCutover(state)) return BEFORE_CUTOVER;
-  if (awaitsClone(state)) return 'the database is being cloned';
+/** Why nothing can be copied into the database now. `awaited` is the other work that the caller waits for. */
+export function databaseObstacle(input: PlannerInput, awaited: Activity | undefined): string | null {
+  const { desired } = input;
+  const obstacle = stoppedObstacle(desired) ?? asObstacle(awaited);
+  if (obstacle !== null) return withCommand(obstacle);
   if (desired.sharded !== null && workingRouter(input.all) === null) return 'no router is available';
   return hasPrimaries(input) ? null : NO_PRIMARY;
 }

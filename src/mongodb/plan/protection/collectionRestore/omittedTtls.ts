@@ -2,7 +2,9 @@
 
 import { formatCount, formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { OMISSIONS_COLLECTION } from '../../../../model/kinds/omissionsCollection.ts';
+import { isOperation, meet } from '../../../../protocol/concurrency.ts';
 import type { TtlProgress } from '../../../../protocol/recovery.ts';
+import { workUnderWay } from '../../core/activity/underWay.ts';
 import { refuse } from '../../core/guard.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import { ended, type OperationRule, type Progress } from '../../core/operations/rule.ts';
@@ -48,11 +50,11 @@ function resultOf(restore: string, progress: TtlProgress): Progress {
 }
 
 export const SET_OMITTED_TTLS: OperationRule<'ResumeExpiry', 'SetTtls'> = {
-  refuse: () => null,
+  kind: () => 'SetTtls',
   waitFor: (input, { spec }) => {
     const isOpen = input.observed.collectionRestores?.some(({ name }) => name === spec.restore);
     if (isOpen) return `restore ${spec.restore} has not ended`;
-    return databaseObstacle(input) ?? (chooseAgent(input) === undefined ? NO_AGENT : null);
+    return databaseObstacle(input, undefined) ?? (chooseAgent(input) === undefined ? NO_AGENT : null);
   },
   begin: ({ now }, { spec }) => ({ work: { kind: 'SetTtls', restore: spec.restore ?? '', advancedAt: now } }),
   progress: ({ state, now }, { work: { restore, progress, advancedAt } }) => {
@@ -72,7 +74,9 @@ export const planOmittedTtls: Planner = (input) => {
   if (operation === undefined) return null;
   const { restore } = operation.work;
   const agent = chooseAgent(input);
-  const obstacle = databaseObstacle(input);
+  // The operation has had its turn in the queue, but a restore can still begin.
+  const others = workUnderWay(input).filter(({ kind }) => !isOperation(kind));
+  const obstacle = databaseObstacle(input, meet('SetTtls', others).waitsFor);
   if (obstacle !== null || agent === undefined) return verdict([wait('Backoff', obstacle ?? NO_AGENT)]);
   const step = { kind: 'setTtls', via: agent.member.name, restore, operation: operation.uid } as const;
   const detail = `set the TTLs that restore ${restore} left out; expired documents are then deleted`;

@@ -5,6 +5,7 @@ import { equalValues } from '../../../../base/equal.ts';
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
+import { meetingOf } from '../../core/activity/underWay.ts';
 import { type JobState, jobState, withAttempt } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
@@ -119,7 +120,7 @@ function follow(
   request: CollectionRequest,
   active: ActiveCollectionRestore,
 ): ActiveCollectionRestore | Outcome {
-  const { all, state, desired } = input;
+  const { all, desired } = input;
   const done = all.map((view) => reportOf(view, active.uid)).find((each) => each?.state === 'succeeded');
   if (done !== undefined)
     return {
@@ -127,8 +128,8 @@ function follow(
       ...sourceStatusOf(request),
     };
   if (desired.deleting !== null) return failed(DELETED);
-  const full = state.restore?.active;
-  if (full?.exclusive) return failed(`restore ${full.name} is replacing the data`);
+  const { stoppedBy } = meetingOf(input, 'CollectionRestore');
+  if (stoppedBy !== undefined) return failed(`stopped because ${stoppedBy.text}`);
   const { waitingSince = input.now, ...running } = active;
   if (desired.paused) return running;
   // Every attempt would fail, through no fault of the member.
@@ -168,7 +169,10 @@ export function waitReason(input: PlannerInput, request: CollectionRequest): str
     active ? uid === active.uid : !ended.some((e) => e.uid === uid),
   );
   if (first !== undefined && first.uid !== request.uid) return queuedBehind(input, first.name);
-  return databaseObstacle(input) ?? (chooseMember(input, request) === undefined ? NO_MEMBER : null);
+  return (
+    databaseObstacle(input, meetingOf(input, 'CollectionRestore').waitsFor) ??
+    (chooseMember(input, request) === undefined ? NO_MEMBER : null)
+  );
 }
 
 function begin(input: PlannerInput, request: CollectionRequest): ActiveCollectionRestore | Outcome | null {

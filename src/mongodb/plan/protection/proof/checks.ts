@@ -4,7 +4,7 @@ import { err, ok, type Result } from '../../../../base/result.ts';
 import { formatBytes } from '../../../../base/units.ts';
 import { JOB_MEMORY, MEMORY_RESERVE, PROOF_RESERVE } from '../../../../protocol/recovery.ts';
 import { snapshotMembers } from '../../core/activity/backup.ts';
-import { restoreStopsBackups } from '../../core/activity/restore.ts';
+import { meetingOf } from '../../core/activity/underWay.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
@@ -22,16 +22,11 @@ const NEEDED_MEMORY = JOB_MEMORY.small - MEMORY_RESERVE + PROOF_RESERVE.memory;
 const NEEDED_SPACE = SPACE_MARGIN + PROOF_RESERVE.space;
 
 /** Why a running proof must make way, and no other may begin. */
-export function otherWork({ desired, state, all }: PlannerInput): string | null {
+export function otherWork(input: PlannerInput): string | null {
+  const { desired } = input;
   if (desired.deleting !== null) return 'the database is being deleted';
   if (desired.paused || desired.suspend) return `the database is ${desired.paused ? 'paused' : 'suspended'}`;
-  const hasOtherJob = all.some(({ facts }) =>
-    facts?.recoveries?.some((job) => job.kind !== 'proof' && job.state === 'running'),
-  );
-  const restore = state.restore?.preparation ?? state.collectionRestore?.active ?? state.rehearsal?.active;
-  return hasOtherJob || restore !== undefined || restoreStopsBackups(state)
-    ? 'a snapshot is being restored'
-    : null;
+  return meetingOf(input, 'Proof').stoppedBy?.text ?? null;
 }
 
 /** The snapshot as a restore would read it, or why the members cannot read it. */

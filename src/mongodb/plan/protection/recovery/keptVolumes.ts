@@ -10,7 +10,7 @@ import { majority } from '../../core/availability/check.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import type { State } from '../../core/inputs/state.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import { type OperationRule, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
 import {
   act,
   backingOff,
@@ -144,7 +144,7 @@ export const cannotCompare = (input: PlannerInput): boolean =>
 
 /** AcceptDataLoss, while the comparison fails. Each primary compares itself with the storage later. */
 export const SKIP_COMPARISON: OperationRule = {
-  ...STARTS_AT_ONCE,
+  kind: () => 'AcceptMemberLoss',
   begin: ({ state }) => ({
     work: { kind: 'AcceptDataLoss' },
     state: { ...state, volumeComparison: settled(state) },

@@ -7,14 +7,12 @@ import { chooseBuild, type HostBuilds } from '../../../../model/mongodb/builds.t
 import { resolveVersion } from '../../../../model/mongodb/catalog.ts';
 import { compareSeries, seriesOf, upgradePath, upgradeStep } from '../../../../model/mongodb/series.ts';
 import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
-import { isAdopting, isBackupsOnly } from '../../core/activity/adoption.ts';
+import { meetingOf } from '../../core/activity/underWay.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
-import { endWaitText } from '../../core/obstacle.ts';
 import { catalogOf } from '../../core/patchOffers.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { backUpText, cancelBackupText } from '../../core/remedyScope.ts';
+import { backUpText } from '../../core/remedyScope.ts';
 import { selectBackup } from '../backup/catalog/selection.ts';
-import { backupState } from '../backup/state.ts';
 import { databaseObstacle } from '../collectionRestore/checks.ts';
 import { freeSpace, hasMemory, memoryRemedy, memoryShortage } from '../restore/snapshots/jobMemory.ts';
 import { sourceOf } from '../restore/source.ts';
@@ -184,13 +182,11 @@ function chooseMember(
   );
 }
 
-/** Work that ends a running rehearsal. A restore may need its disk space and memory. */
-export function interruption({ state, desired }: PlannerInput): string | null {
-  const restore = state.restore?.active ?? state.restore?.preparation?.request;
-  if (desired.deleting !== null) return 'the database is being deleted';
-  if (desired.suspend) return 'the database is suspended';
-  if (restore !== undefined) return `restore ${restore.name} is running`;
-  return state.collectionRestore?.active === undefined ? null : 'a collection is being restored';
+/** Why a running rehearsal must end. */
+export function interruption(input: PlannerInput): string | null {
+  if (input.desired.deleting !== null) return 'the database is being deleted';
+  if (input.desired.suspend) return 'the database is suspended';
+  return meetingOf(input, 'Rehearsal').stoppedBy?.text ?? null;
 }
 
 function otherWork(input: PlannerInput, { uid }: RehearsalRequest): string | null {
@@ -199,16 +195,12 @@ function otherWork(input: PlannerInput, { uid }: RehearsalRequest): string | nul
     active ? each.uid === active.uid : !ended.some((result) => result.uid === each.uid),
   );
   if (first !== undefined && first.uid !== uid) return `rehearsal ${first.name} is ahead in the queue`;
-  // A backup would store the samples with the data files.
-  const task = backupState(input.state).job?.task;
-  if (task?.kind === 'backup')
-    return `backup ${task.name} is running; ${endWaitText(cancelBackupText(input.desired, task.name))}`;
-  return interruption(input) ?? databaseObstacle(input);
+  return interruption(input) ?? databaseObstacle(input, meetingOf(input, 'Rehearsal').waitsFor);
 }
 
 /** Checked at admission, and again until the rehearsal begins. */
 export function setUp(input: PlannerInput, request: RehearsalRequest): Checked<RehearsalSetup> {
-  const { desired, state } = input;
+  const { desired } = input;
   const never = (message: string): Checked<never> =>
     refused('mongodbResourceRef', `${desired.name} ${message}`);
   if (desired.sharded !== null)
@@ -216,7 +208,8 @@ export function setUp(input: PlannerInput, request: RehearsalRequest): Checked<R
       'is a sharded cluster, which cannot be rehearsed: one temporary server cannot route and merge queries as its routers do',
     );
   if (desired.deleting !== null) return never('is being deleted');
-  if (isAdopting(state) && !isBackupsOnly(state)) return never('is being adopted; finish the adoption first');
+  const { refusedBy } = meetingOf(input, 'Rehearsal');
+  if (refusedBy !== undefined) return never(`cannot be rehearsed: ${refusedBy.text}`);
   const running = runningVersions(input);
   if (running === null) return waiting('the database is being created or upgraded');
   const target = chooseTarget(input, request, running);

@@ -2,8 +2,9 @@
 
 import { belay } from '../../../../base/commandLine.ts';
 import { err, ok, type Result } from '../../../../base/result.ts';
-import { adoptionObstacle, ownerManages, staysWithOwner } from '../../core/activity/adoption.ts';
-import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
+import { meet } from '../../../../protocol/concurrency.ts';
+import { ownerManages } from '../../core/activity/adoption.ts';
+import { workUnderWay } from '../../core/activity/underWay.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { storageOf } from '../backup/catalog/backups.ts';
 import { collationProblems, restoreProblems } from './checks.ts';
@@ -21,11 +22,15 @@ export function acceptRestore(
   request: RestoreRequest,
 ): Result<AcceptedRestore, readonly RestoreProblem[]> {
   // Earlier data takes the place of a migration that has not begun.
-  if (awaitsCutover(input.state) && !input.state.searchesOwnData)
-    return err([{ field: 'backup', message: BEFORE_CUTOVER }]);
-  if (staysWithOwner(input)) return err([{ field: 'backup', message: notInPlace(input) }]);
-  const adopting = adoptionObstacle(input.state, input.desired) ?? methodRestoreObstacle(input);
-  if (adopting !== null) return err([{ field: 'backup', message: adopting }]);
+  const others = workUnderWay(input).filter(
+    ({ kind }) => kind !== 'Migration' || !input.state.searchesOwnData,
+  );
+  const { refusedBy } = meet('Restore', others);
+  const obstacle =
+    refusedBy?.kind === 'BackupsOnlyAdoption'
+      ? notInPlace(input)
+      : (refusedBy?.text ?? methodRestoreObstacle(input));
+  if (obstacle !== null) return err([{ field: 'backup', message: obstacle }]);
   const resolved = withDefaultPause(input, resolveUndo(input, request));
   const { source } = resolved;
   const problems = [

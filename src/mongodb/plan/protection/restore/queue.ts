@@ -1,17 +1,18 @@
 /** Restores that have not begun: what they wait for, and when they are rejected. */
 
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import { meet } from '../../../../protocol/concurrency.ts';
 import { planRollout } from '../../changes/rollout/rollout.ts';
-import { runningBackup } from '../../core/activity/backup.ts';
-import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
-import { awaitsClone } from '../../core/activity/restore.ts';
+import { asObstacle } from '../../core/activity/activity.ts';
+import { awaitsClone, restoresUnderWay } from '../../core/activity/restore.ts';
+import { meetingOf } from '../../core/activity/underWay.ts';
 import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, majority } from '../../core/interpret.ts';
 import { workOf } from '../../core/memberWork.ts';
 import { endWaitText, type Obstacle, reasonOf, stoppedObstacle, withCommand } from '../../core/obstacle.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { cancelBackupText, cancelOperationText, cancelRestoreText } from '../../core/remedyScope.ts';
+import { cancelRestoreText } from '../../core/remedyScope.ts';
 import { isHandingOver } from '../../core/replicaSetState.ts';
 import { stepText } from '../../core/stepNames.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
@@ -185,7 +186,7 @@ export function endBackupForRestore(input: PlannerInput): State {
   if (!accepted.ok || restoreObstacle({ ...input, state: idle }, accepted.value) !== null) return state;
   const silent = now - (job.silentSince ?? now) >= DISCONNECT_LIMIT;
   if (hasPrimaries(input) && !silent)
-    return losesNoData(input, accepted.value)
+    return meet('Backup', [{ kind: 'ExclusiveRestore' }]).stoppedBy && losesNoData(input, accepted.value)
       ? withYielding(state, yieldingTo(input, `restore ${request.name}`))
       : state;
   if (job.task.kind !== 'backup') return idle;
@@ -204,7 +205,8 @@ function databaseObstacle(input: PlannerInput): Obstacle | null {
   const stopped = stoppedObstacle(desired);
   if (stopped !== null) return stopped;
   if (isResuming(input)) return 'the database is being resumed';
-  if (state.restore?.active !== undefined) return `restore ${state.restore.active.name} is running`;
+  const other = meet('Restore', restoresUnderWay(state)).waitsFor;
+  if (other !== undefined) return other.text;
   if (state.replicaSets.some(({ role, stage }) => role !== 'shardServer' && stage !== 'ready'))
     return 'the database is being created';
   return expansionPending(input);
@@ -227,27 +229,19 @@ export const restoreObstacle = (input: PlannerInput, request: AcceptedRestore): 
 export const externalObstacle = (input: PlannerInput, request: AcceptedRestore): string | null =>
   withCommand(databaseObstacle(input) ?? otherObstacle(input, request));
 
-function backupObstacle({ state, desired }: PlannerInput): Obstacle | null {
-  const backup = runningBackup(state);
-  if (backup === null) return null;
-  const job = state.backup?.job;
-  if (job?.yielding) return `the automatic backup ${backup} is being cancelled`;
-  const reason = `backup ${backup} is running`;
-  return job?.task.kind === 'backup' ? { reason, command: cancelBackupText(desired, backup) } : reason;
-}
-
 function otherObstacle(input: PlannerInput, request: AcceptedRestore): Obstacle | null {
   const { state, now } = input;
   // The election after a planned step-down is no damage, and the rest of the oplog can be saved only after it.
   const electing = !hasPrimaries(input) && state.replicaSets.some((set) => isHandingOver(set, now));
   if (electing) return 'a new primary is being elected';
   const yields = now - waitingSince(input, request) < YIELD_LIMIT && hasPrimaries(input);
+  const work = request.switches ? 'Restore' : 'InPlaceRestore';
   return (
-    (yields ? workInProgress(input) : null) ??
+    (yields ? workInProgress(input, work) : null) ??
     (now - waitingSince(input, request) < DISCONNECT_LIMIT ? lingeringHost(input) : null) ??
     (request.switches ? switchObstacle(input) : inPlaceObstacle(input, request)) ??
     // Last, because a backup is ended only once nothing else is in the way, and would hide a lost host for minutes.
-    backupObstacle(input)
+    asObstacle(meetingOf(input, work).waitsFor)
   );
 }
 
@@ -257,17 +251,15 @@ function lingeringHost({ all, observed }: PlannerInput): string | null {
   return member === undefined ? null : `host ${member.host} is declared lost, but still appears connected`;
 }
 
-function workInProgress(input: PlannerInput): Obstacle | null {
-  const { state, desired } = input;
-  const operation = state.operation?.name;
-  if (operation !== undefined)
-    return { reason: `operation ${operation} is running`, command: cancelOperationText(desired, operation) };
+/** A step of the platform, and a rollout between two restarts, count as a rollout. */
+function workInProgress(input: PlannerInput, work: 'Restore' | 'InPlaceRestore'): Obstacle | null {
+  const { state } = input;
+  const { defersTo } = meetingOf(input, work);
+  if (defersTo !== undefined && defersTo.kind !== 'Rollout') return asObstacle(defersTo);
+  if (meet(work, [{ kind: 'Rollout' }]).defersTo === undefined) return null;
   const pending = state.pending.find((p) => state.members.some(({ name }) => name === p.member));
   if (pending !== undefined) return `${stepText(pending.action, pending.member)} is running`;
-  const restarting = state.members.some(({ stage }) => stage === 'reloading' || stage === 'upgrading');
-  return restarting || planRollout(input)?.decisions.some(isMoving)
-    ? 'a rolling restart is in progress'
-    : null;
+  return defersTo || planRollout(input)?.decisions.some(isMoving) ? 'a rolling restart is in progress' : null;
 }
 
 /** A rollout that waits for a maintenance window or for a user does not hold up a restore. */
@@ -276,7 +268,6 @@ const isMoving = (decision: Decision): boolean =>
 
 function inPlaceObstacle(input: PlannerInput, { source }: AcceptedRestore): string | null {
   const { state, desired, all } = input;
-  if (rotationUnderWay(state) !== null) return 'passwords are being rotated';
   if (!hasPrimaries(input) || state.restore?.reopening !== undefined)
     return 'a replica set has no primary; repair it, or restore all data';
   const shard = state.replicaSets.find(({ role, registered }) => role === 'shardServer' && !registered);

@@ -5,8 +5,10 @@
 
 import { renamedHost } from '../../../../base/address.ts';
 import { DAY } from '../../../../base/units.ts';
+import { meet } from '../../../../protocol/concurrency.ts';
 import type { DataGoal } from '../../../../protocol/dataDirectory.ts';
 import { dataForkOf } from '../../core/activity/forks.ts';
+import { rowOfRunning } from '../../core/activity/underWay.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { assignedConfig } from '../../core/configInputs.ts';
 import { hasAbandonedData } from '../../core/damage.ts';
@@ -199,10 +201,9 @@ function settleMembers(input: PlannerInput, recreate: boolean): State {
  */
 function cancelOperations(state: State, { name }: ActiveRestore, { now }: PlannerInput): State {
   const how = { state: 'Cancelled', message: `superseded by restore ${name}` } as const;
-  return runningOperations(state).reduce(
-    (next, operation) => stopOperation(next, operation, how, now),
-    state,
-  );
+  return runningOperations(state)
+    .filter((operation) => meet(rowOfRunning(operation), [{ kind: 'ExclusiveRestore' }]).stoppedBy)
+    .reduce((next, operation) => stopOperation(next, operation, how, now), state);
 }
 
 /** A member whose volume is gone from its host gets a new one. Null if there is none. */

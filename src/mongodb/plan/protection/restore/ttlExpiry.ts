@@ -1,6 +1,6 @@
 /** Keeps the TTL monitor off from a restore with `pauseExpiry` until a ResumeExpiry operation, and during a migration. */
 
-import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
+import { awaitsCutover } from '../../core/activity/migration.ts';
 import { awaitsClone, expiryGoal } from '../../core/activity/restore.ts';
 import { type MemberView, stateOf } from '../../core/interpret.ts';
 import { ended, type OperationRule, RUNNING } from '../../core/operations/rule.ts';
@@ -88,13 +88,11 @@ export function expiryWarnings(input: Input): readonly ProblemDraft[] {
 }
 
 export const RESUME_EXPIRY: OperationRule = {
-  refuse: ({ state }) => (awaitsCutover(state) ? BEFORE_CUTOVER : null),
   reached: (input) => {
     const { state, desired } = input;
     if (awaitsCutover(state) || state.restore?.expiry?.paused || !isExpiryConfirmed(input)) return null;
     return `expiry is not paused on ${desired.name}; to set the TTLs of restored collections, name their Restore in spec.restore (--restore)`;
   },
-  waitFor: () => null,
   begin: ({ state, now }) => ({ work: { kind: 'ResumeExpiry' }, state: withExpiry(state, false, now) }),
   progress: (input) => {
     if (input.state.restore?.expiry?.paused) return ended('Cancelled', 'a restore has paused expiry again');

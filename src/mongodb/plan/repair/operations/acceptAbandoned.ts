@@ -6,7 +6,7 @@ import { viewsOfSet } from '../../core/cluster.ts';
 import { hasAbandonedData } from '../../core/damage.ts';
 import { copyOf } from '../../core/dataCopy.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import { type OperationRule, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { withNewHistory } from '../../protection/backup/catalog/histories.ts';
@@ -66,7 +66,7 @@ function withAbandonedData(input: PlannerInput, state: State, replicaSet: string
 }
 
 export const ACCEPT_ABANDONED_DATA: OperationRule = {
-  ...STARTS_AT_ONCE,
+  kind: () => 'AcceptMemberLoss',
   begin: (input) => {
     const { now } = input;
     const state = setsWithOnlyAbandonedData(input).reduce(

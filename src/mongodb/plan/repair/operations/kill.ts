@@ -1,6 +1,6 @@
 import { findView } from '../../core/cluster.ts';
 import { hasHangingDisk, isStopping } from '../../core/interpret.ts';
-import { ended, type OperationRule, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
+import { ended, type OperationRule } from '../../core/operations/rule.ts';
 import type { OperationRequest } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { killableProcess } from '../damage.ts';
@@ -23,8 +23,7 @@ export function frozenTargets(
 
 /** A Restart of frozen or stuck members. They serve no one, so they are killed together and outside the rollout. */
 export const KILL: OperationRule<'Restart', 'Kill'> = {
-  ...STARTS_AT_ONCE,
-  duringRestore: true,
+  kind: () => 'Kill',
   begin: (input, request) => {
     const pids = frozenTargets(input, request) ?? {};
     return { members: Object.keys(pids), work: { kind: 'Kill', pids } };

@@ -55,13 +55,13 @@ export function replacing<Type extends 'Replace' | 'Move'>(
   return {
     refuse: (input, request) => refusal(input, intentOf(input, request)),
     waitFor: (input, request) => obstacle(input, intentOf(input, request)),
-    isRepair: (input, request) => {
+    kind: (input, request) => {
       const name = intentOf(input, request).member;
       const view = findView(input, name);
       const repeated = runningOperations(input.state).some(
         ({ work, members }) => work.kind === 'Replace' && members.includes(name),
       );
-      return view !== undefined && isDamaged(input, view) && !repeated;
+      return view !== undefined && isDamaged(input, view) && !repeated ? 'Repair' : request.spec.type;
     },
     begin: (input, request) => {
       const { state } = input;

@@ -55,9 +55,11 @@ export const REPLACE_VOLUME: OperationRule<'Replace', 'ReplaceVolume'> = {
   },
   waitFor: (input, { spec }) => rebuildObstacle(input, spec.member),
   // A replacement takes over from a resync, which cannot finish if the pod never returns.
-  isRepair: (input, request) => {
+  kind: (input, request) => {
     const view = findView(input, request.spec.member);
-    return view !== undefined && view.member.resync?.newVolume !== true && isDamaged(input, view);
+    return view !== undefined && view.member.resync?.newVolume !== true && isDamaged(input, view)
+      ? 'Repair'
+      : 'ReplaceVolume';
   },
   begin: ({ state }, request) => {
     const member = state.members.find(({ name }) => name === request.spec.member) as MemberState;

@@ -32,9 +32,11 @@ export const RESYNC: OperationRule<'Resync'> = {
     );
   },
   waitFor: (input, { spec }) => rebuildObstacle(input, spec.member),
-  isRepair: (input, { spec }) => {
+  kind: (input, { spec }) => {
     const view = findView(input, spec.member);
-    return view !== undefined && view.member.resync?.phase !== 'leaving' && isDamaged(input, view);
+    return view !== undefined && view.member.resync?.phase !== 'leaving' && isDamaged(input, view)
+      ? 'Repair'
+      : 'Resync';
   },
   begin: (input, { uid, spec }) => {
     const { member } = findView(input, spec.member) as MemberView;

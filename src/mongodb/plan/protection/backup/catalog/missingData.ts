@@ -2,7 +2,6 @@
 
 import { DAY, formatMoment, MINUTE, type Millis } from '../../../../../base/units.ts';
 import { manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
-import { runningBackup } from '../../../core/activity/backup.ts';
 import { withTermAbove } from '../../../core/activity/clients.ts';
 import type { StepOf } from '../../../core/decisions.ts';
 import { ended, type OperationRule } from '../../../core/operations/rule.ts';
@@ -11,7 +10,6 @@ import { type PlainCode, type ProblemDraft, problem } from '../../../core/proble
 import { retryOf } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
 import { destinationNames } from '../destinations.ts';
-import { backupState } from '../state.ts';
 import type { BackupStep, EarlierData, RecoveryPoint } from '../types.ts';
 import { storageObstacle } from './backups.ts';
 import { withNewHistory } from './histories.ts';
@@ -169,7 +167,6 @@ export const ACCEPT_DATA_LOSS: OperationRule = {
     isDataMissing(input.state) || searchWarnings(input).length > 0
       ? null
       : `no earlier data of ${input.desired.name} is missing`,
-  waitFor: ({ state }) => backupState(state).job && `${runningBackup(state) ?? 'a backup task'} is running`,
   begin: ({ state, now }) => {
     const members = state.earlierData?.holds
       ? state.members.map((member) => (member.superseded ? member : { ...member, dataChosen: true as const }))
