@@ -3,7 +3,8 @@ import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { commandLine } from '../src/base/commandLine.ts';
 import { buildProgram } from '../src/cli/program.ts';
-import { DATA_RISK, type Remedy, remedyCommand } from '../src/model/remedies/remedy.ts';
+import { ACTIONS } from '../src/model/remedies/actions.ts';
+import { type Remedy, remedyCommand } from '../src/model/remedies/remedy.ts';
 import { check } from '../src/operator/plan/validate.ts';
 import { usageProblem } from './support/markdown.ts';
 
@@ -68,7 +69,7 @@ test('a shell reads every word of a formatted command unchanged', () => {
   expect(printed.split('\0').slice(0, -1)).toEqual(words);
 });
 
-test.each(Object.keys(DATA_RISK))('the remedy %s is documented, and its command exists', (action) => {
+test.each(Object.keys(ACTIONS))('the remedy %s is documented, and its command exists', (action) => {
   const fields = {
     member: 'm',
     host: 'h',
@@ -104,7 +105,7 @@ const NOT_ON_KUBERNETES = [
   'FinishAdoption',
 ];
 
-test.each(Object.keys(DATA_RISK).filter((action) => !NOT_ON_KUBERNETES.includes(action)))(
+test.each(Object.keys(ACTIONS).filter((action) => !NOT_ON_KUBERNETES.includes(action)))(
   'on Kubernetes, the remedy %s runs only kubectl, in its namespace, and creates valid resources',
   (action) => {
     const fields = {

@@ -1,6 +1,6 @@
 /** The entries of `status.problems`, and their remedies. */
 import { z } from 'zod';
-import { DATA_RISK } from '../remedies/remedy.ts';
+import { ACTIONS } from '../remedies/actions.ts';
 import { type DeepReadonly, timestampText } from '../schema/fields.ts';
 import { lockSchema } from './health.ts';
 import { type ProblemSource, problemInfo } from './problemTable.ts';
@@ -11,7 +11,7 @@ export const remedySchema = z.strictObject({
     .string()
     .optional()
     .describe('Type of the condition that the remedy addresses, or Warning. Absent for a block or a fault.'),
-  action: z.string().describe(`What to do: ${Object.keys(DATA_RISK).join(', ')}. More actions may be added.`),
+  action: z.string().describe(`What to do: ${Object.keys(ACTIONS).join(', ')}. More actions may be added.`),
   description: z.string().describe('The remedy and when to use it, for people.'),
   command: z.string().optional().describe('Shell command for the remedy, if there is one.'),
   losesData: z.boolean().describe('Whether the remedy can discard acknowledged writes.'),

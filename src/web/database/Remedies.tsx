@@ -3,7 +3,7 @@ import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import type { NextStep } from '../../model/display/summary.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { at, uniqueName, useGet, useRelated } from '../api/client.ts';
+import { at, call, uniqueName, useGet, useRelated } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import { CreateBackup } from '../backups/CreateBackup.tsx';
 import { createDrill } from '../backups/drill.ts';
@@ -128,7 +128,7 @@ function RemedyDialog({
     case 'Drill':
       return confirmed(() => createDrill(database, drillName, step.backup));
     case 'Request':
-      return confirmed(control.send);
+      return confirmed(() => call(control.route, control.input as never));
     case 'Link':
       return null;
   }

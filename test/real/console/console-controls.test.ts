@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 import { CONSOLE_ROUTES } from '../../../src/api/consolePages.ts';
 import { HOUR } from '../../../src/base/units.ts';
 import { EMPTY_CATALOG } from '../../../src/model/mongodb/buildCatalog.ts';
-import { DATA_RISK } from '../../../src/model/remedies/remedy.ts';
+import { ACTIONS } from '../../../src/model/remedies/actions.ts';
 import { systemClock } from '../../../src/server/core/clock.ts';
 import { openStore } from '../../../src/store/open.ts';
 import { startWithoutPbm } from '../../support/archive.ts';
@@ -387,7 +387,7 @@ test('each remedy that needs no shell has a link, or a dialog whose request the 
     storage: 'disk',
   };
   await stack.run('patch', 'host', 'local', '-p', '{"spec":{"failureDomains":{"site":"prague"}}}');
-  const actions = Object.keys(DATA_RISK);
+  const actions = Object.keys(ACTIONS);
   await offer(...actions.map((action) => ({ ...details, action, description: action })));
   const withoutControl: string[] = [];
   for (const action of actions) {

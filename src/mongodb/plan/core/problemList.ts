@@ -10,10 +10,10 @@ import {
 } from '../../../model/kinds/problemTable.ts';
 import { type RemedyStatus, reasonOf, type StatusProblem } from '../../../model/kinds/statusProblem.ts';
 import {
-  DATA_RISK,
   type Remedy,
   type RemedyScope,
   remedyCommand,
+  riskOf,
   safestFirst,
 } from '../../../model/remedies/remedy.ts';
 import type { ProblemDraft } from './problems.ts';
@@ -85,8 +85,7 @@ function startOf(
   return new Date(Math.min(now - ageMillis, ...starts)).toISOString();
 }
 
-const byDataRisk = (a: Pick<Remedy, 'action'>, b: Pick<Remedy, 'action'>): number =>
-  DATA_RISK[a.action] - DATA_RISK[b.action];
+const byDataRisk = (a: Pick<Remedy, 'action'>, b: Pick<Remedy, 'action'>): number => riskOf(a) - riskOf(b);
 
 const remedyKey = ({ description, command }: Pick<RemedyStatus, 'description' | 'command'>): string =>
   `${description}/${command}`;
@@ -96,7 +95,7 @@ function withCommand(
   scope: RemedyScope,
 ): Pick<Remedy, 'action'> & Omit<RemedyStatus, 'reason'> {
   const command = remedyCommand(remedy, scope);
-  const losesData = remedy.losesData === true || DATA_RISK[remedy.action] > 0;
+  const losesData = remedy.losesData === true || riskOf(remedy) > 0;
   const { patch, ...shown } = { patch: undefined, ...remedy };
   return {
     ...shown,
