@@ -10,6 +10,7 @@ import { openApiDocument } from '../src/server/http/openapi.ts';
 import { apiRoutes } from '../src/server/routes.ts';
 import { chartFiles } from './chart.ts';
 import { cliReference } from './cliReference.ts';
+import { operationTable, otherWorkTable } from './concurrencyReference.ts';
 import { decisionIndex } from './decisionIndex.ts';
 import { fieldReference } from './fieldReference.ts';
 import { MODULES, PLANNER_LAYERS } from './layers.ts';
@@ -72,12 +73,19 @@ const UNUSED = { version } as ServerDeps;
 
 const CHART_FILE = 'packaging/helm/belay/Chart.yaml';
 const CODES_FILE = 'docs/reference/codes.md';
+const CONCURRENCY_FILE = 'docs/reference/concurrency.md';
+
+function concurrency(): string {
+  const text = withSection(readFileSync(CONCURRENCY_FILE, 'utf8'), 'operations', operationTable());
+  return withSection(text, 'other work', otherWorkTable());
+}
 
 const FILES: Readonly<Record<string, () => string>> = {
   'docs/reference/cli.md': cliReference,
   'docs/reference/kinds.md': referenceMarkdown,
   'docs/reference/mongodb-com.md': fieldReference,
   [CODES_FILE]: () => withSection(readFileSync(CODES_FILE, 'utf8'), 'problems', problemReference()),
+  [CONCURRENCY_FILE]: concurrency,
   'docs/reference/belay.schema.json': () => json(documentJsonSchema()),
   'docs/reference/openapi.json': () =>
     json(

@@ -330,7 +330,7 @@ interface OtherWork {
   readonly InPlaceRestore: OtherWork['Restore'];
   readonly CollectionRestore: Row<'waits' | 'stops', 'CollectionRestore'>;
   readonly Rehearsal: Row<'waits' | 'stops' | 'refused', 'Rehearsal'>;
-  readonly Proof: Row<'stops', 'Proof'>;
+  readonly Proof: Row<'waits' | 'stops', 'Proof'>;
   readonly Seeding: Row<'refused', 'Download'>;
 }
 
@@ -444,7 +444,8 @@ const TABLE: OtherWork & typeof OPERATIONS = {
     CollectionRestore: 'stops',
     Rehearsal: 'stops',
     Download: 'stops',
-    Backup: 'runs',
+    // The backup needs the memory.
+    Backup: 'waits',
     Adoption: 'runs',
     Migration: 'stops',
     ShardRemoval: 'runs',

@@ -4,6 +4,7 @@ import { waitingPeriod } from '../../../../base/periods.ts';
 import { hash } from '../../../../base/rng.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { Proof } from '../../../../model/kinds/proof.ts';
+import { meetingOf } from '../../core/activity/underWay.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { isContinuation, newestSnapshot, startingPoints, storageOf } from '../backup/catalog/backups.ts';
@@ -11,7 +12,6 @@ import { areProofsOff, hasFailedProof, isProven } from '../backup/catalog/proofs
 import { endPointOf, startPointOf, timeOf } from '../backup/catalog/restorePoints.ts';
 import { hasOplog } from '../backup/catalog/selection.ts';
 import { automaticScheduleOf, destinationFor, destinationNames } from '../backup/destinations.ts';
-import { backupState } from '../backup/state.ts';
 import type { BackupRequest } from '../backup/types.ts';
 import type { ActiveProof, Postponement } from './types.ts';
 
@@ -74,12 +74,12 @@ export function awaitsOplog({ desired, now }: PlannerInput, backup: BackupReques
 }
 
 /**
- * Whether a proof waits for the running backup, which needs the memory. A continuation is the only way to
+ * Whether a proof waits for other work, such as a backup. A continuation is the only way to
  * the current data meanwhile, so its proof waits only for a snapshot that ends soon and takes its place.
  */
-export function awaitsBackup({ state, now }: PlannerInput, backup: BackupRequest): boolean {
-  if (!isContinuation(backup)) return backupState(state).job !== null;
-  return Math.abs(now - timeOf(backup.status.finishedAt)) < SNAPSHOT_WAIT;
+export function awaitsBackup(input: PlannerInput, backup: BackupRequest): boolean {
+  if (!isContinuation(backup)) return meetingOf(input, 'Proof').waitsFor !== undefined;
+  return Math.abs(input.now - timeOf(backup.status.finishedAt)) < SNAPSHOT_WAIT;
 }
 
 /** The delay after the attempt that ended `at` equals the age of the fault, so it doubles each time. */
