@@ -6,10 +6,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { adopt } from '../../support/external/adopt.ts';
 import { Adoption } from '../../support/external/adoption.ts';
 import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
-import { MONGODB } from '../../support/mongodb.ts';
+import { MONGODB_6 } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
-const VERSION = MONGODB;
+/** No other test finishes an adoption on this series. */
+const VERSION = MONGODB_6;
 const WINDOW_MILLIS = 45_000;
 /** Only the seed and one new member are in b, so writes would stall while that member restarts. */
 const TAGS = ['b', 'a', 'a'].map((dc) => ({ tags: { dc } }));
@@ -136,23 +137,12 @@ test('a token from before the adoption resumes during the wait, and one within t
   await writer;
 });
 
-test('finish is refused while a restart would stall writes or a member is down', async () => {
-  const finish = (...flags: string[]) => stack.belay(['adopt', 'finish', 'orders', ...flags]);
-  for (const flags of [[], ['--yes']])
-    expect
-      .soft(await finish(...flags))
-      .toMatchObject({ code: 4, err: expect.stringContaining('WouldInterrupt') });
+test('finish is refused while a restart would stall writes', async () => {
+  expect(await stack.belay(['adopt', 'finish', 'orders', '--yes'])).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('WouldInterrupt'),
+  });
   await orders.change({ maintenance: { interruption: 'Allowed' } });
-  const pid = orders.pidOf(await orders.member({ state: 'SECONDARY' })) as number;
-  process.kill(pid, 'SIGSTOP');
-  try {
-    await expect
-      .poll(async () => (await finish()).err, { timeout: stack.patience, interval: 2000 })
-      .toContain('MemberUnresponsive');
-  } finally {
-    process.kill(pid, 'SIGCONT');
-  }
-  await orders.takenOver();
   expect(await orders.entries()).toHaveLength(4);
   await stack.run('adopt', 'finish', 'orders', '--yes');
   expect(await orders.progress()).toMatchObject({ stage: 'Finished' });

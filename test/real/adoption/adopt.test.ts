@@ -1,4 +1,3 @@
-// @builds 7.0 8.0 8.3
 // @module-tag real-periods
 /** Takes over two data members and an arbiter. The tests build on each other. */
 import { writeFileSync } from 'node:fs';

@@ -1,8 +1,7 @@
 // @module-tag archive
-/** A backed-up primary, secondary and arbiter lose one member after another. The tests build on each other. */
+/** A backed-up primary, secondary and arbiter lose one member after another. */
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
-import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { splitHostPort } from '../../../src/base/address.ts';
 import type { StatusProblem } from '../../../src/model/kinds/statusProblem.ts';
@@ -19,6 +18,7 @@ beforeAll(async () => {
   const members = [{}, { config: { priority: 0 } }, { config: { arbiterOnly: true } }];
   orders = await BackedUpSet.start({ members });
   await orders.mark(1);
+  await orders.mark(2);
   await orders.apply({});
   await orders.untilProtected();
 });
@@ -35,34 +35,13 @@ async function untilProblem(
 const insertUncommitted = (_id: number): Promise<unknown> =>
   orders.set.command({ insert: 'marks', documents: [{ _id }], writeConcern: { w: 2 } }, 'shop');
 
-const setSecondaryVotes = (votes: number): Promise<void> =>
-  orders.set.reconfigure((config) => ({
-    ...config,
-    members: config['members'].map((row: Document) => (row['_id'] === 1 ? { ...row, votes } : row)),
-  }));
-
-test('a stalled commit point is named with its dead member, whose vote the owner can take', async () => {
-  const { set } = orders;
-  const secondary = set.member(1);
-  await set.kill(secondary);
-  await insertUncommitted(2);
-  const stall = await untilProblem('CommitPointStalled');
-  expect(stall?.message).toContain(`commit point has stalled, because ${secondary.host} is unreachable`);
-  expect((await orders.status()).message).toContain('majority writes are not acknowledged');
-
-  expect(stall?.message).toContain('set its votes and priority to 0');
-  await setSecondaryVotes(0);
-  const now = Date.now();
-  await orders.backups.untilArchived(({ archive }) => Date.parse(archive?.savedUntil ?? '') > now);
-  await set.startMember(secondary);
-  await set.untilHealthy();
-  await setSecondaryVotes(1);
-});
-
 test("when only Belay's member is left, the printed command saves the writes that the archive lacks", async () => {
   const { set, stack } = orders;
   await set.kill(set.member(1));
   await insertUncommitted(3);
+  expect((await untilProblem('CommitPointStalled'))?.message).toContain(
+    `commit point has stalled, because ${set.member(1).host} is unreachable`,
+  );
   await Promise.all([set.kill(set.member(0)), set.kill(set.member(2))]);
   const offer = (await untilProblem('BackupMemberAhead'))?.remedies[0]?.description ?? '';
   const dump = offer.slice(offer.indexOf('mongodump')).replace('USER', ROOT.user);

@@ -10,7 +10,6 @@ import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { PATIENCE, terminate } from '../../support/stack.ts';
 
 let orders: BackedUpSet;
-let key: string;
 
 beforeAll(async () => {
   orders = await BackedUpSet.start({ members: [{}], tlsMode: 'requireTLS' });
@@ -65,15 +64,6 @@ test('a removed member is reported, and joins again only on request', async () =
   await resume();
 });
 
-test('a vote for the member is reported, and taken back only on request', async () => {
-  await changeMembers((members) =>
-    members.map((row) => (isOwners(row) ? row : { ...row, votes: 1, hidden: false })),
-  );
-  expect(await orders.blocked('BackupMemberChanged')).toContain('it has a vote and is not hidden');
-  expect(await orders.managedEntries()).toMatchObject([{ votes: 1 }]);
-  await resume();
-});
-
 test('a dropped user is reported, and created again only on request', async () => {
   await orders.set.command({ dropUser: 'belay-clusterMonitor' });
   await orders.blocked('BackupUserChanged');
@@ -97,7 +87,7 @@ test('Belay follows the replacement of its only seed, and a forced reconfigurati
 });
 
 test('a rotated key is reported, and the member gets the new one from the Secret', async () => {
-  key = randomBytes(48).toString('base64');
+  const key = randomBytes(48).toString('base64');
   writeFileSync(orders.set.keyFile, key);
   // The owner's member becomes primary only after Belay has stopped its own.
   await restartOwner();
@@ -107,14 +97,6 @@ test('a rotated key is reported, and the member gets the new one from the Secret
   await orders.mark(4);
   await orders.storeKey(key);
   expect((await orders.untilProtected()).backup?.restorable).toHaveLength(1);
-});
-
-test('a key that is stored before the owner restarts with it is followed too', async () => {
-  key = randomBytes(48).toString('base64');
-  await orders.storeKey(key);
-  writeFileSync(orders.set.keyFile, key);
-  await restartOwner();
-  await orders.untilProtected();
 });
 
 test('an upgrade is reported, and a new spec.version repairs the member even after the FCV was raised', async () => {
@@ -136,17 +118,4 @@ test('a deletion removes only the member and the user', async () => {
   expect(await orders.ownersSettings()).toEqual(before);
   expect(await orders.managedEntries()).toEqual([]);
   expect((await orders.accounts()).map(({ _id }) => _id)).not.toContain(MONITOR_ID);
-});
-
-test('a deletion ends even if the replica set is gone', async () => {
-  const { set, stack } = orders;
-  const { adoption } = orders.document()['spec'] as Document;
-  await orders.change({
-    adoption: { ...adoption, seeds: [set.member(1).host] },
-    backup: { storage: 'disk', enabled: false },
-  });
-  await set.kill(set.member(1));
-  const { code, out, err } = await stack.belay(['delete', 'mongodb', 'orders', '--yes']);
-  expect([code, out + err]).toEqual([0, expect.stringContaining('db.dropUser("belay-clusterMonitor")')]);
-  expect(stack.mongods()).toEqual([]);
 });

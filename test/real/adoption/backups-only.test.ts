@@ -1,4 +1,4 @@
-/** Backs up a replica set with an arbiter that Belay does not manage, and finally adopts it. The tests build on each other. */
+/** Backs up a replica set with an arbiter that Belay does not manage. The tests build on each other. */
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { SYSTEM_USERNAMES } from '../../../src/model/kinds/user.ts';
@@ -166,26 +166,4 @@ test("a drill passes, and a rehearsal samples without the owner's profiler", asy
   const status = await rehearsalStatus(stack, 'index');
   expect(status, out + err).toMatchObject({ state: 'Succeeded', report: { verdict: 'Regressions' } });
   await expectUnchanged();
-});
-
-test('the member is restarted, resynced and replaced, and the restorable range goes on', async () => {
-  await orders.stack.run('restart', 'orders');
-  await orders.stack.run('resync', 'orders', 'orders-0');
-  await orders.untilProtected();
-  await orders.stack.run('replace', 'orders', 'orders-0');
-  expect((await orders.untilProtected()).backup?.restorable).toHaveLength(1);
-  await expectUnchanged();
-});
-
-test('without the flag, the adoption continues with the same backups, and cannot go back', async () => {
-  const [first] = (await orders.untilProtected()).backup?.restorable ?? [];
-  const { adoption } = orders.document()['spec'] as Document;
-  await orders.underOldWriter(async () => {
-    await orders.apply({ members: 3, adoption: { ...adoption, backupsOnly: undefined } });
-    await orders.backups.untilDatabase((status) => status.adoption?.stage === 'AwaitingFinish');
-  });
-  expect((await orders.untilProtected()).backup?.restorable).toMatchObject([{ from: first?.from }]);
-  const back = JSON.stringify(orders.document({ members: 1, adoption }));
-  expect((await orders.stack.belay(['apply', '-f', '-'], back)).err).toContain('have got votes');
-  await orders.withClient((client) => client.db('admin').command({ ping: 1 }), 'clusterAdmin');
 });

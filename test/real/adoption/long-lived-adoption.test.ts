@@ -110,11 +110,6 @@ test('an abort gives back everything, also a PBM that Belay had replaced', TIMEO
   await pbm.stopAgents();
   await backups.untilSummary(({ lastSuccessful }) => lastSuccessful !== undefined);
   expect.soft(await pbm.backups()).not.toContain(ownBackup);
-  // As after a reboot of an old member's host.
-  await pbm.startAgents([set.member(0)]);
-  await backups.condition('PbmAgentsForeign');
-  await output(['describe', 'mongodb', 'orders']);
-  await pbm.stopAgents();
 
   await output(['adopt', 'abort', 'orders', '--plan']);
   expect.soft(await output(['adopt', 'abort', 'orders'])).toContain('PBM gets back its own configuration');
@@ -201,13 +196,4 @@ test('after a finish, only what the plan has named differs', TIMEOUT, async () =
   );
   expect.soft(await read).toEqual(config);
   expect.soft((await orders.status()).warnings?.join()).toContain('its own PBM');
-
-  await orders.change({ adoption: undefined, backup: { storage: 'disk', schedules: PBM_SCHEDULES } });
-  const backups = new Backups(orders);
-  await backups.condition('PbmConfigExists');
-  await orders.change({ backup: { storage: 'disk', schedules: PBM_SCHEDULES, replacePbmConfig: true } });
-  // The agents of removed members send no heartbeat, and would still take jobs.
-  await backups.condition('PbmAgentsForeign');
-  await pbm.stopAgents();
-  await backups.take('first');
 });

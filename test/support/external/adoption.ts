@@ -23,11 +23,6 @@ export async function startSite(env: Readonly<Record<string, string>> = {}): Pro
   return stack;
 }
 
-export async function crashControlPlane(stack: Stack): Promise<void> {
-  await killChild(stack.server.process);
-  stack.server = await stack.startServer('server', SERVER);
-}
-
 /** Restarts an agent with its own /etc/hosts, which its members inherit. */
 export async function restartAgent(
   stack: Stack,
