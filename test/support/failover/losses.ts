@@ -96,7 +96,7 @@ function untilOldMembersStop(): Promise<void> {
   const { stack, lostHosts } = sites;
   const count = (...layouts: readonly Layout[]): number =>
     databases.filter(({ layout }) => layouts.includes(layout)).length;
-  const leftOut = lostHosts.length * (count('equal', 'unequal') + 3 * count('sharded'));
+  const leftOut = lostHosts.length * (count('equal', 'unequal') + 2 * count('sharded'));
   const marks = (host: string): readonly string[] =>
     globSync(`${stack.agentDir(host)}/volumes/**/${WITHHELD_FILE}`);
   return stack.until(
@@ -118,7 +118,7 @@ async function loseSiteAndGoBack(loss: Loss, withControlPlane: boolean): Promise
     if (withControlPlane) await sites.untilSuperseded('unequal');
     note('the link to site a returns');
   });
-  if (withControlPlane) await sites.untilSuperseded('three');
+  if (withControlPlane) await each(({ layout }) => sites.untilSuperseded(layout));
   await each(async (database) => {
     await database.db.ready();
     const missing = await database.expectMissingWritesReported();

@@ -20,7 +20,7 @@ const sitesOf = (...counts: readonly number[]): readonly { name: string; members
   counts.map((members, index) => ({ name: 'abc'[index]!, members }));
 const cluster = (members: number, mongosCount: number): Fields => ({
   type: 'ShardedCluster',
-  shardCount: 2,
+  shardCount: 1,
   mongodsPerShardCount: members,
   configServerCount: members,
   mongosCount,
@@ -119,7 +119,7 @@ export class Stretched {
 
   async hasPrimariesIn(site: string): Promise<boolean> {
     const primaries = await this.db.members({ state: 'PRIMARY' });
-    const count = this.layout === 'sharded' ? 3 : 1;
+    const count = this.layout === 'sharded' ? 2 : 1;
     return primaries.length === count && primaries.every((primary) => primary.site === site);
   }
 
