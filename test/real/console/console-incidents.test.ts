@@ -1,4 +1,4 @@
-/** The controls of the incident pages. test/real/health/night.test.ts reads them after real faults. */
+/** The controls of the incident pages. test/real/health/second-fault.test.ts reads them after real faults. */
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { CONSOLE_ROUTES } from '../../../src/api/consolePages.ts';

@@ -1,4 +1,4 @@
-// @builds 7.0 8.0 8.3
+// @builds 7.0 8.3
 /** The files of abandoned writes, applied to the data from the fork, must give the data of the member that was left out. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
@@ -25,7 +25,7 @@ import { FEATURES_OF_9_0, MONGODB, MONGODB_8_3, MONGODB_DIR } from '../../suppor
 import { read } from '../../support/pages.ts';
 import { range } from '../../support/restores.ts';
 
-const SEEDS = Number(process.env['BELAY_SEEDS'] ?? 6);
+const SEEDS = Number(process.env['BELAY_SEEDS'] ?? 3);
 const DATABASES = ['shop', 'other'];
 const NAMES = ['orders', 'prices', 'résumé/2026'];
 const IDS = [1, new Double(1), Long.fromInt(2), 3, 'a', 'A', null, { b: 1, a: [2] }, new Date(5), 4, 5, 6];

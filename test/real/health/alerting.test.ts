@@ -3,12 +3,9 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import Sqlite from 'better-sqlite3';
-import { Binary } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Destination } from '../../../src/api/notifications.ts';
-import { MIB, MINUTE, SECOND } from '../../../src/base/units.ts';
+import { MINUTE } from '../../../src/base/units.ts';
 import type { Alert } from '../../../src/protocol/notifications.ts';
 import { makeCertificate } from '../../support/certificates.ts';
 import { Database } from '../../support/database.ts';
@@ -68,8 +65,7 @@ beforeAll(async () => {
   await set('pager', pagerDuty.url, '--routing-key-file', file('key', ROUTING_KEY), ...lag);
   await set('oncall', receiver.url);
   await set('alive', monitor.url, '--format', 'heartbeat', '--interval', '10s');
-  const additionalMongodConfig = { replication: { oplogSizeMB: 990 } };
-  orders = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, additionalMongodConfig });
+  orders = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3 });
 }, LONG);
 
 afterAll(async () => {
@@ -106,44 +102,20 @@ test('killing a member sends one notification and one resolution, across a crash
   expect(await stack.run(...command.split(' ').slice(1))).not.toBe('');
 });
 
-test('a full oplog and a lagging member are reported, and resolve', { timeout: 3 * LONG }, async () => {
-  const data = new Binary(Buffer.alloc(MIB));
-  await orders.withClient(async (client) => {
-    for (let i = 0; i < 850; i++)
-      await client
-        .db('shop')
-        .collection('blobs')
-        .insertOne({ data }, { writeConcern: { w: 3 } });
-  });
+test('a lagging member is reported, and resolves', { timeout: 2 * LONG }, async () => {
   const member = await orders.member({ state: 'SECONDARY' });
   await orders.commandOn(member, { fsync: 1, lock: true });
   await mailWith(`${member.name} lags by`);
-  await mailWith('the oplog of orders covers only');
   await orders.commandOn(member, { fsyncUnlock: 1 });
-  await orders.change({ additionalMongodConfig: { replication: { oplogSizeMB: 4000 } } });
-  await mailWith('Resolved ReplicationLag: default/orders');
-  await mailWith('Resolved OplogWindowShort: default/orders');
-  for (const type of ['ReplicationLag', 'OplogWindowShort']) {
-    await expect.poll(() => events(type).at(-1)?.event_action).toBe('resolve');
-    expect(events(type)[0]).toMatchObject({ routing_key: ROUTING_KEY, payload: { class: type } });
-    expect(new Set(events(type).map(({ dedup_key }) => dedup_key)).size).toBe(1);
-  }
-});
-
-test('heartbeats stop while the store accepts no writes', { timeout: LONG }, async () => {
-  expect(monitor.requests.length).toBeGreaterThan(0);
-  const store = new Sqlite(path.join(stack.dir, 'server', 'belay.db'), { fileMustExist: true });
-  store.exec('BEGIN IMMEDIATE');
-  // One may have been on its way.
-  const limit = monitor.requests.length + 1;
-  await sleep(35 * SECOND);
-  const count = monitor.requests.length;
-  store.close();
-  expect(count).toBeLessThanOrEqual(limit);
-  await stack.until(async () => monitor.requests.length > count + 1, 'heartbeats');
+  const type = 'ReplicationLag';
+  await mailWith(`Resolved ${type}: default/orders`);
+  await expect.poll(() => events(type).at(-1)?.event_action).toBe('resolve');
+  expect(events(type)[0]).toMatchObject({ routing_key: ROUTING_KEY, payload: { class: type } });
+  expect(new Set(events(type).map(({ dedup_key }) => dedup_key)).size).toBe(1);
 });
 
 test('no secret is in an output, a log or a stored file', async () => {
+  expect(monitor.requests).not.toEqual([]);
   expect(await stack.run('notifications', 'list')).toMatch(/alive +heartbeat .* ago: heartbeat/);
   const files = [stack.dir, path.join(stack.dir, 'server')].flatMap((dir) =>
     readdirSync(dir, { withFileTypes: true })

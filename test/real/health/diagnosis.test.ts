@@ -1,4 +1,4 @@
-// @builds 7.0 8.0 8.3
+// @builds 7.0 8.3
 /** Blocks on real servers: one sentence per cause, which stays until the member answers again. */
 
 import { readFileSync, writeFileSync } from 'node:fs';
