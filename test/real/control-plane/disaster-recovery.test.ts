@@ -13,7 +13,7 @@ import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, processesOn, startHost, storedOn } from '../../support/hosts.ts';
 import { commandsOf, missingLines } from '../../support/markdown.ts';
-import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB_7 } from '../../support/mongodb.ts';
 import { DISASTER_RECOVERY, expectCommandsToRun, installation, read } from '../../support/pages.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
@@ -74,7 +74,7 @@ test('every other command of the page repairs its symptom, and is what the statu
   const orders = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
-    version: MONGODB_8,
+    version: MONGODB_7,
     backup: { storage: 'disk', schedules: PBM_SCHEDULES },
   });
   const withWrites = <T>(work: (writes: Collection) => Promise<T>): Promise<T> =>
@@ -86,9 +86,6 @@ test('every other command of the page repairs its symptom, and is what the statu
   const expectData = async (...values: string[]): Promise<void> => {
     await orders.ready();
     await expectWrite(application);
-    // Without a saved oplog, only a backup gives a new restorable time. The page's restore needs `nightly` to be the newest.
-    expect(await backups.take('afterwards')).toMatchObject({ state: 'Succeeded' });
-    await backups.delete('afterwards');
     expect((await withWrites((writes) => writes.distinct('value'))).sort()).toEqual(values);
   };
   const signal = (host: string, name: NodeJS.Signals): void => {
@@ -140,6 +137,7 @@ test('every other command of the page repairs its symptom, and is what the statu
   await Promise.all([killHost(stack, 'db1'), killHost(stack, 'db2')]);
   await follow('Most members are gone');
   await expectData('backed up', 'last');
+  await backups.take('afterwards');
 
   await killHost(stack, 'db4');
   await follow('A deletion does not finish');

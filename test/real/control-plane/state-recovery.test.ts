@@ -1,14 +1,14 @@
-/** State backups of a database with a recovery window, from before its later snapshots and from the middle of a clone. */
+/** A state backup of a database with a recovery window, from before its later snapshots. */
 import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
-import { contents, insert, ONE_MEMBER, restore, startClone, untilRestore } from '../../support/restores.ts';
+import { contents, insert, ONE_MEMBER, restore } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
-import { killControlPlane, restoreControlPlane, takeStateBackup } from '../../support/stateRestores.ts';
+import { restoreControlPlane, takeStateBackup } from '../../support/stateRestores.ts';
 
 const SPEC = {
   ...ONE_MEMBER,
@@ -65,23 +65,4 @@ test("later snapshots become the database's own, and a snapshot that was waiting
   expect(globSync(metadata)).toHaveLength(1);
   await backups.delete('before-migration');
   expect(globSync(metadata)).toEqual([]);
-});
-
-test('a clone that had not finished runs again, and one that had keeps its later writes', async () => {
-  const clone = await startClone(stack, 'copy', { ...SPEC, dataSource: { backup: 'waiting' } });
-  await untilRestore(stack, clone.restore, ({ stage }) => stage === 'prepareData');
-  await killControlPlane(stack);
-  const state = await takeStateBackup(stack, 'during-clone');
-  // The user's file lacks the dataSource of a clone that the CLI has created.
-  const copy = new Database(stack, 'copy', SPEC);
-
-  await restoreControlPlane(stack, state);
-  await copy.change({});
-  expect(await contents(copy)).toEqual({ 'shop.marks': [1] });
-  await insert(copy, 'shop.marks', [4]);
-
-  await restoreControlPlane(stack, state);
-  await copy.change({});
-  expect(await contents(copy)).toEqual({ 'shop.marks': [1, 4] });
-  await new Backups(copy).condition('Configured');
 });

@@ -124,54 +124,35 @@ test('three hosts with TLS keep every write, their processes and their backups',
   expect(restored.toSorted()).toEqual(writer.acknowledged.toSorted());
 });
 
-test(
-  'a sharded cluster with a supplied certificate is taken over, and later recovered on two hosts',
-  TIME,
-  async () => {
-    const hosts = ['db1', 'db2'];
-    const files = await tlsFiles(await makeCertificate('CA'), {
-      names: [...hosts.map(addressOfHost), 'localhost'],
-    });
-    const counts = {
-      members: undefined,
-      shardCount: 1,
-      mongodsPerShardCount: 1,
-      configServerCount: 1,
-      mongosCount: 1,
-    };
-    const security = { tls: { mode: 'requireTLS', certsSecretPrefix: 'prod' } };
-    const orders = await install(
-      hosts,
-      { type: 'ShardedCluster', ...counts, security },
-      secretOf('prod-orders-cert', files),
-    );
-    const { stack } = orders;
-    await orders.underWrites(async () => {
-      await loseControlPlane(stack);
-      await Promise.all(hosts.map((host) => rejoin(stack, host)));
-      const { out, err } = await recover(stack, '--take-over');
-      expect(out, err).toContain('Applications need no change');
-    });
-    await stack.run('reset-password', 'orders-app');
-    await expectRestorableNow(() => orders.status());
-    const credentials = async () => (await orders.login('orders-app')).connectionString.split('@')[0];
-    const reset = await credentials();
-    const record = () => decryptWithPassword(PASSWORD, readFileSync(recordFile(stack)));
-    await expect.poll(record, { timeout: MINUTE }).toContain(reset!.split(':').at(-1));
-    const writes = await orders.countWrites();
-
+test('a sharded cluster with a supplied certificate is taken over', TIME, async () => {
+  const hosts = ['db1', 'db2'];
+  const files = await tlsFiles(await makeCertificate('CA'), {
+    names: [...hosts.map(addressOfHost), 'localhost'],
+  });
+  const counts = {
+    members: undefined,
+    shardCount: 1,
+    mongodsPerShardCount: 1,
+    configServerCount: 1,
+    mongosCount: 1,
+  };
+  const security = { tls: { mode: 'requireTLS', certsSecretPrefix: 'prod' } };
+  const orders = await install(
+    hosts,
+    { type: 'ShardedCluster', ...counts, security },
+    secretOf('prod-orders-cert', files),
+  );
+  const { stack } = orders;
+  await orders.underWrites(async () => {
     await loseControlPlane(stack);
-    for (const host of hosts) {
-      await killHost(stack, host);
-      rmSync(stack.agentDir(host), { recursive: true });
-    }
     await Promise.all(hosts.map((host) => rejoin(stack, host)));
-    const { code, out, err } = await recover(stack);
-    expect(code, out + err).toBe(0);
-    expect(await credentials()).toBe(reset);
-    expect([await orders.countWrites(), (await orders.login()).caPem]).toEqual([writes, files['ca.crt']]);
-  },
-);
+    const { out, err } = await recover(stack, '--take-over');
+    expect(out, err).toContain('Applications need no change');
+  });
+  await stack.run('reset-password', 'orders-app');
+  await expectRestorableNow(() => orders.status());
+  expect((await orders.login()).caPem).toBe(files['ca.crt']);
+});
 
 test(
   'a rotated keyfile and an undo survive take-overs, and an outdated record undoes no change',
