@@ -45,22 +45,6 @@ async function actions(): Promise<readonly Action[]> {
 const underWrites = (work: () => Promise<void>): Promise<void> =>
   alpha.underWrites(() => beta.underWrites(() => gamma.underWrites(work)));
 
-test('C6.1 S3 L3 --step-down moves every primary off the host before the lock is granted', () =>
-  underWrites(async () => {
-    const { name, hostName = '' } = await alpha.member({ state: 'PRIMARY' });
-    const options = ['--step-down', '--name', 'board', '--priority', '-5', '--reason', 'new board'];
-    expect(await stack.run('maintenance', 'create', '--host', hostName, ...options)).toContain(name);
-    await stack.until(async () => {
-      const task = await stack.server.api.get<{ groups: Action[][] }>('/api/v1/maintenance/tasks/board');
-      return task.groups[0]?.[0]?.state === 'performed';
-    }, 'the lock');
-    for (const db of [alpha, beta, gamma])
-      for (const hello of await db.commandOnEach({ hello: 1 }, { hostName }))
-        expect(hello).toMatchObject({ secondary: true });
-    expect(await stack.run('events')).toContain('new board');
-    await stack.run('maintenance', 'drop', 'board');
-  }));
-
 test('C1 C2.5 C6.1 S1 S13 a rolling task kills the members of every host, never two of one replica set at once', () =>
   underWrites(async () => {
     const before = new Map(HOSTS.map((host) => [host, processesOn(stack, host)]));

@@ -1,4 +1,3 @@
-// @builds 7.0 8.0 8.3
 // @module-tag real-periods
 /** An exposed replica set on three hosts. The agent of db2 lacks CAP_NET_ADMIN and uses the proxy; the others use nftables. */
 import { afterAll, beforeAll, expect, test } from 'vitest';

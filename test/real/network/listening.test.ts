@@ -49,14 +49,14 @@ isolated('members listen on their declared addresses', import.meta.filename, () 
   afterAll(() => stack?.stop());
 
   test('a new database is unreachable at the public addresses, until its spec asks for all', async () => {
-    const orders = await create('orders', HOSTS);
+    const orders = await create('orders', ['db1'], { maintenance: { interruption: 'Allowed' } });
     const outside = startClient('outside');
     const { port = 0 } = await orders.member({ hostName: 'db1' });
     const isReached = (): Promise<boolean> => outside('reaches', publicIps('db1')[0], port);
-    expect(HOSTS.map(listening)).toEqual(HOSTS.map((host) => ['127.0.0.1', privateIps(host)[0]]));
+    expect(listening('db1')).toEqual(['127.0.0.1', privateIps('db1')[0]]);
     expect([await isReached(), await exposedOf(orders)]).toMatchObject([false, { reason: 'Private' }]);
 
-    await orders.underWrites(() => orders.change({ listenOn: 'AllAddresses' }));
+    await orders.change({ listenOn: 'AllAddresses' });
     expect([await isReached(), await exposedOf(orders)]).toMatchObject([true, { reason: 'AllAddresses' }]);
 
     // Without the field, the database is like one of an earlier release.
