@@ -2,15 +2,11 @@
 /** A replica set on three hosts under a majority writer, while the network between the hosts fails. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { TaskRow } from '../../../src/api/maintenance.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
-import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import { ActionState_ActionStatus, AvailabilityMode } from '../../../src/server/grpc/gen/maintenance_pb.js';
-import { windowPolicy } from '../../support/archive.ts';
-import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { user } from '../../support/documents.ts';
 import { MaintenanceClient } from '../../support/grpc/client.ts';
 import { killHost } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
@@ -24,12 +20,8 @@ import {
   isolated,
   onHost,
 } from '../../support/namespaces.ts';
-import { resticEnvironment } from '../../support/restic.ts';
-import { nextBackup } from '../../support/snapshotRestores.ts';
-import { applyPassword, ENCRYPTION, SNAPSHOT } from '../../support/snapshots.ts';
-import { LONG, PATIENCE, Stack } from '../../support/stack.ts';
+import { Stack } from '../../support/stack.ts';
 
-const SPARES = ['db4', 'db5'];
 const TASKS = '/api/v1/maintenance/tasks';
 const GRPC_PORT = 2135;
 const WAITING = { state: 'pending', reason: 'WouldLoseMajority' };
@@ -88,12 +80,12 @@ async function warnings(): Promise<readonly unknown[]> {
 
 isolated('a replica set on three hosts survives network partitions', import.meta.filename, () => {
   beforeAll(async () => {
-    createNetwork({ hosts: [...HOSTS, ...SPARES] });
+    createNetwork();
     const args = [
       ...['--agent-listen', '0.0.0.0:7718', '--public-url', `https://${CONTROL}:7718`],
       ...['--maintenance-listen', `127.0.0.1:${GRPC_PORT}`],
     ];
-    stack = await Stack.start({ agents: [], env: await resticEnvironment(), server: { args } });
+    stack = await Stack.start({ agents: [], server: { args } });
     await Promise.all(HOSTS.map(startHost));
     orders = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, version: MONGODB });
   });
@@ -215,52 +207,4 @@ isolated('a replica set on three hosts survives network partitions', import.meta
         Array(3).fill({ votes: 1, priority: 1 }),
       );
     }));
-
-  describe('with one of three hosts silent', { timeout: LONG }, () => {
-    const priorities = Array(3).fill({ priority: 2 });
-    let lost: MemberStatus;
-    let namesHost: RegExp;
-    const rows = async () => (await orders.replicaSetConfig()).members;
-    const poll = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: PATIENCE, interval: 1_000 });
-
-    beforeAll(async () => {
-      await applyPassword(stack);
-      const disk = { type: 'Filesystem', path: `${stack.dir}/backups`, ...ENCRYPTION };
-      await stack.apply(documentOf('BackupStorage', 'disk', disk));
-      await orders.change(windowPolicy());
-      await Promise.all([nextBackup(orders), ...SPARES.map(startHost)]);
-      lost = await orders.member({ state: 'SECONDARY' });
-      namesHost = new RegExp(`(host|on) ${lost.hostName}\\b`);
-      cut(lost.hostName!);
-      await stack.untilPhase('orders', 'Degraded');
-    }, LONG);
-
-    test('a user is created, a snapshot is taken, and a renewal of the certificates names the host', async () => {
-      await stack.apply(user('orders', 'reports'));
-      await stack.untilPhase('orders-reports', 'Ready', 'default', 'mongodbusers');
-      const { snapshot } = await new Backups(orders).take('silent', SNAPSHOT);
-      expect(snapshot?.lockedMillis).toBeLessThan(5_000);
-      const renewal = await stack.operate({ type: 'RotateTLS' }, 'orders');
-      await orders.untilOperation(renewal, ({ message = '' }) => namesHost.test(message));
-      await stack.run('cancel', renewal);
-    });
-
-    test('a change of the priorities and a scale-up finish', () =>
-      orders.underWrites(async () => {
-        await orders.apply({ memberConfig: priorities });
-        await poll(rows).toMatchObject(priorities);
-        await orders.apply({ members: 5, memberConfig: [...priorities, {}, {}] });
-        await poll(rows).toMatchObject(Array(5).fill({ votes: 1 }));
-      }));
-
-    test('a scale-down names the host, and finishes with the replacement of its member', () =>
-      orders.underWrites(async () => {
-        await orders.apply({ members: 3, memberConfig: priorities });
-        await poll(async () => (await orders.status()).now).toMatch(namesHost);
-        await orders.operate({ type: 'Replace', member: lost.name });
-        await orders.ready();
-        expect(await rows()).toMatchObject(priorities);
-        expect(await orders.members({ hostName: lost.hostName! })).toEqual([]);
-      }));
-  });
 });

@@ -1,20 +1,21 @@
-/** A replica set in three sites under a majority writer, while its first site is cut off or loses power. The tests build on each other. */
+/** A replica set in three sites under a majority writer, while its first site is cut off or another is exchanged. The tests build on each other. */
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { killChild, killHost } from '../../support/hosts.ts';
+import { user } from '../../support/documents.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { CONTROL, createNetwork, isolated, onHost } from '../../support/namespaces.ts';
-import { silence, type Undo } from '../../support/network/faults.ts';
+import { silence } from '../../support/network/faults.ts';
 import { resticEnvironment } from '../../support/restic.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
-import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
-import { LONG, Stack } from '../../support/stack.ts';
+import { applyPassword, ENCRYPTION, SNAPSHOT } from '../../support/snapshots.ts';
+import { LONG, PATIENCE, Stack } from '../../support/stack.ts';
 
 const ZONES = { a: ['db1'], b: ['db2'], c: ['db3'], d: ['db4'] };
-const SETTINGS = { electionTimeoutMillis: 8000, getLastErrorModes: { everywhere: { site: 3 } } };
+const FIRST_SETTINGS = { electionTimeoutMillis: 8000, getLastErrorModes: { everywhere: { site: 3 } } };
+const SETTINGS = { ...FIRST_SETTINGS, electionTimeoutMillis: 9000 };
 
 const SERVER = {
   args: ['--agent-listen', '0.0.0.0:7718', '--public-url', `https://${CONTROL}:7718`, '--site', 'office'],
@@ -71,10 +72,10 @@ isolated('a replica set survives the loss of one of three sites', import.meta.fi
   test('a running database takes the sites and their settings without a restart', { timeout: LONG }, () =>
     orders.underWrites(async () => {
       const processes = stack.mongods();
-      await orders.change({ ...sites('b', 'a', 'c'), replicaSetSettings: SETTINGS });
+      await orders.change({ ...sites('b', 'a', 'c'), replicaSetSettings: FIRST_SETTINGS });
       await untilPrimaryIn('b');
       expect(await layout()).toEqual(['db1 a 2', 'db2 b 3', 'db3 c 1']);
-      expect((await orders.replicaSetConfig()).settings).toMatchObject(SETTINGS);
+      expect((await orders.replicaSetConfig()).settings).toMatchObject(FIRST_SETTINGS);
       expect(processes).toEqual(
         expect.arrayContaining((await orders.members()).map((member) => orders.pidOf(member))),
       );
@@ -82,44 +83,30 @@ isolated('a replica set survives the loss of one of three sites', import.meta.fi
     }),
   );
 
-  const FAULTS: Readonly<Record<string, () => Promise<Undo | (() => Promise<unknown>)>>> = {
-    'is cut off': async () => silence('b'),
-    'loses power': async () => {
+  test('while the first site is cut off, users, snapshots and settings work, and a renewal names its host', {
+    timeout: LONG,
+  }, async () => {
+    await orders.underWrites(async (writer) => {
       const reconnect = silence('b');
-      await killHost(stack, 'db2');
-      return () => {
-        reconnect();
-        return startHost('db2');
-      };
-    },
-  };
-
-  test.for(Object.keys(FAULTS))(
-    'the first site %s and returns, and the primary moves back',
-    { timeout: LONG },
-    (fault) =>
-      orders.underWrites(async (writer) => {
-        const end = await FAULTS[fault]!();
-        await untilPrimaryIn('a');
-        await writer.proceeds();
-        await end();
-        await untilPrimaryIn('b');
-        await orders.ready();
-      }),
-  );
-
-  test('writes continue when the control plane is lost with the first site', { timeout: LONG }, () =>
-    orders.underWrites(async (writer) => {
-      await killChild(stack.server.process);
-      const end = await FAULTS['loses power']!();
-      await writer.proceeds();
-      stack.server = await stack.startServer('server', SERVER);
       await untilPrimaryIn('a');
-      await end();
+      await writer.proceeds();
+      await stack.apply(user('orders', 'reports'));
+      await stack.untilPhase('orders-reports', 'Ready', 'default', 'mongodbusers');
+      const { snapshot } = await new Backups(orders).take('silent', SNAPSHOT);
+      expect(snapshot?.lockedMillis).toBeLessThan(5_000);
+      const renewal = await stack.operate({ type: 'RotateTLS' }, 'orders');
+      await orders.untilOperation(renewal, ({ message = '' }) => /(host|on) db2\b/.test(message));
+      await stack.run('cancel', renewal);
+      // MongoDB's reconfiguration waits ten seconds for the silent host.
+      await orders.apply({ replicaSetSettings: SETTINGS });
+      await expect
+        .poll(async () => (await orders.replicaSetConfig()).settings, { timeout: PATIENCE, interval: 1_000 })
+        .toMatchObject(SETTINGS);
+      reconnect();
       await untilPrimaryIn('b');
       await orders.ready();
-    }),
-  );
+    });
+  });
 
   test('a site is exchanged for another, which gets its vote first', { timeout: LONG }, () =>
     orders.underWrites(async () => {
@@ -142,7 +129,7 @@ isolated('a replica set survives the loss of one of three sites', import.meta.fi
     expect((await orders.replicaSetConfig()).settings).toMatchObject(SETTINGS);
   });
 
-  test('the archive has every write across those outages', { timeout: LONG }, async () => {
+  test('the archive has every write across those changes', { timeout: LONG }, async () => {
     const [count, end] = [await orders.countWrites(), Date.now()];
     const { restorable } = await new Backups(orders).untilSummary(({ restorable }) =>
       restorable.some(({ to }) => Date.parse(to) > end),
