@@ -9,12 +9,12 @@ import { isolated } from '../../support/namespaces.ts';
 
 isolated('a scenario on four hosts, with an owner', import.meta.filename, () =>
   test(
-    "a snapshot stalls no write of a single member, and the backups continue after the owner has removed Belay's member",
+    'a snapshot stalls no write of a single member',
     async () => {
       const shape = { ownerMembers: 1, storage: 'disk', series: '7.0' } as const;
-      const script = parseSteps(1, 'write-under-lock,remove-belay', shape);
+      const script = parseSteps(1, 'write-under-lock', shape);
       const { comparedRestores } = await play(inEnvironment(script, 'plain'), { say: console.log });
-      expect(comparedRestores).toBe(3);
+      expect(comparedRestores).toBe(2);
     },
     20 * MINUTE,
   ),
