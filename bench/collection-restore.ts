@@ -9,8 +9,8 @@ import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../src/base/units.
 import { startWithoutPbm, windowPolicy } from '../test/support/archive.ts';
 import { applyS3Storage, Backups } from '../test/support/backups.ts';
 import { untilSaved } from '../test/support/comparison/restores.ts';
+import { type CountingProxy, startCountingProxy } from '../test/support/countingProxy.ts';
 import { Database, type Fields } from '../test/support/database.ts';
-import { type CountingProxy, startCountingProxy } from '../test/support/oldStorage.ts';
 import { range, restoreDocument } from '../test/support/restores.ts';
 import { startS3 } from '../test/support/s3.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';

@@ -5,8 +5,8 @@ import { withStorage } from '../../../src/backup/stored/run.ts';
 import { DAY, MINUTE } from '../../../src/base/units.ts';
 import type { S3Storage } from '../../../src/protocol/storage.ts';
 import { nextSecond } from '../../support/bank.ts';
+import { startCountingProxy } from '../../support/countingProxy.ts';
 import { permissionsIn, startMinio, type TestMinio } from '../../support/minio.ts';
-import { startCountingProxy } from '../../support/oldStorage.ts';
 import { range } from '../../support/restores.ts';
 import { runStorageCommand } from '../../support/storageCommands.ts';
 

@@ -12,9 +12,9 @@ import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/t
 import type { RecordedState } from '../../../src/selftest/state.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, stateOf } from '../../support/comparison/restores.ts';
+import { startCountingProxy } from '../../support/countingProxy.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
-import { startCountingProxy } from '../../support/oldStorage.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { PBM_SCHEDULES } from '../../support/pbmSchedules.ts';
 import { installRelease } from '../../support/release.ts';

@@ -58,7 +58,7 @@ async function expectBank(db: Database): Promise<void> {
 beforeAll(async () => {
   s3 = await startS3();
   stack = await install(s3);
-  fixture = await createLongLived(stack, 'ShardedCluster', 'snapshot', {
+  fixture = await createLongLived(stack, 'ShardedCluster', {
     policy: snapshotPolicy('s3', true, '10s'),
     async aroundBackup(db, backUp) {
       await openBank(db);

@@ -1,7 +1,6 @@
 /** The long-lived deployment as a Belay database, with a backup and a later time to restore. */
-import { globSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import type { RecordedState } from '../../../src/selftest/state.ts';
-import { Backups } from '../backups.ts';
 import { nextSecond } from '../bank.ts';
 import { withDeployment } from '../comparison/deployment.ts';
 import { dump } from '../comparison/dump.ts';
@@ -9,7 +8,6 @@ import { untilSaved } from '../comparison/restores.ts';
 import { Database, type Fields } from '../database.ts';
 import { startHost } from '../hosts.ts';
 import { MONGODB } from '../mongodb.ts';
-import { PBM_SCHEDULES } from '../pbmSchedules.ts';
 import { startWithDisk } from '../restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../snapshotRestores.ts';
 import type { Stack } from '../stack.ts';
@@ -48,10 +46,6 @@ export const SPECS: Readonly<Record<Topology, Fields>> = {
   },
 };
 
-/** With this span, even a short backup has several oplog files of its own. */
-const LOGICAL_POLICY = {
-  backup: { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '1s' } },
-};
 /** 40 MiB of oplog, which is more than any part that Belay or PBM reads or writes. */
 const BACKLOG = { jobs: 40, jobBytes: 2 ** 20 };
 
@@ -60,8 +54,6 @@ export interface LongLived {
   readonly topology: Topology;
   readonly method: Method;
   readonly backup: string;
-  /** The state before the backup. Only the queue changed while it was taken. */
-  readonly atBackup: RecordedState;
   /** A time between `changeOnce` and `changeAgain`, and the state then. */
   readonly time: string;
   readonly atTime: RecordedState;
@@ -103,14 +95,6 @@ async function busyBackup(db: Database, policy: Fields): Promise<string> {
   return backup;
 }
 
-/** The most oplog files that a logical backup has for one replica set. */
-export async function ownOplogFiles({ db, backup }: LongLived): Promise<number> {
-  const { destination, pbmName } = await new Backups(db).finished(backup);
-  return Math.max(
-    ...globSync(`${destination}/${pbmName}/*/oplog`).map((directory) => globSync(`${directory}/*`).length),
-  );
-}
-
 /** Other work in the same database. */
 interface Activity {
   readonly policy?: Fields;
@@ -122,16 +106,14 @@ interface Activity {
 export async function createLongLived(
   stack: Stack,
   topology: Topology,
-  method: Method,
   {
-    policy = method === 'snapshot' ? snapshotPolicy('disk', true) : LOGICAL_POLICY,
+    policy = snapshotPolicy('disk', true),
     aroundBackup = (_, backUp) => backUp(),
     chooseTime = nextSecond,
   }: Activity = {},
 ): Promise<LongLived> {
   const db = await Database.create(stack, 'aged', SPECS[topology]);
   await withDeployment(db, age);
-  const atBackup = await dumpOf(db);
   const backup = await aroundBackup(db, () => busyBackup(db, policy));
   await withDeployment(db, async (deployment) => {
     await changeOnce(deployment);
@@ -144,5 +126,5 @@ export async function createLongLived(
     await workQueue(deployment, 100, (jobs) => jobs === 3);
   });
   await untilSaved(db, backup, time);
-  return { db, topology, method, backup, atBackup, time, atTime };
+  return { db, topology, method: 'snapshot', backup, time, atTime };
 }

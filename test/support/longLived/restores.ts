@@ -1,15 +1,13 @@
 /** Restores, clones and undoes with the command line, and keeps what it told the user. */
-import { appendFileSync, rmSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import type { RecordedState } from '../../../src/selftest/state.ts';
 import { type Announced, type Comparison, unexplained } from '../comparison/compare.ts';
-import { withDeployment } from '../comparison/deployment.ts';
 import { Database } from '../database.ts';
 import { killHost, startHost } from '../hosts.ts';
 import { untilRestore } from '../restores.ts';
 import { nextBackup } from '../snapshotRestores.ts';
-import { kill, type Stack } from '../stack.ts';
+import type { Stack } from '../stack.ts';
 import { dumpOf, type LongLived, type Method, SPECS } from './database.ts';
-import { readQueue } from './history.ts';
 import { MEMBERS, OPLOG } from './options.ts';
 
 export type Reports = Readonly<Record<string, string>>;
@@ -146,20 +144,6 @@ export const memberDown =
     }
   };
 
-/** Kills a member, such as `s1-0`, and deletes its data files. */
-export const volumeLost =
-  (db: Database, label: string): Outage =>
-  async (work) => {
-    const member = await db.member({ name: `${db.name}-${label}` });
-    const { parsed } = await db.commandOn(member, { getCmdLineOpts: 1 });
-    const pid = db.pidOf(member) as number;
-    kill(pid, 'SIGSTOP');
-    rmSync(parsed.storage.dbPath, { recursive: true });
-    kill(pid);
-    await db.stack.until(async () => (await db.status()).phase !== 'Ready', `${member.name} is down`);
-    return work();
-  };
-
 /** Runs `belay restore ARGS`, and compares the result with `expected`: during an outage, and with all members up. */
 async function compared(
   db: Database,
@@ -292,26 +276,6 @@ export async function cloneWithCommand(
     announced,
     reports,
   });
-}
-
-/** Restores a logical backup without its later oplog. Returns the queue, and the other differences from the source. */
-export async function restoreBackup(
-  { db, backup, atBackup }: LongLived,
-  name: string,
-): Promise<{ counter: number; jobs: unknown[]; differences: readonly string[] }> {
-  const before = await dumpOf(db);
-  const reports = await runRestore(db.stack, name, 'create', db.name, '--backup', backup);
-  const queue = / data queue\.\w+ documents$/;
-  const differences = unexplained(
-    without(atBackup, queue),
-    without(await dumpAfterRestore(db, name), queue),
-    {
-      kinds: ['logical', 'same'],
-      announced: [...RESET_TO_SPEC, ...keptSettings('logical', before)],
-      reports,
-    },
-  );
-  return { ...(await withDeployment(db, readQueue)), differences };
 }
 
 /** Runs a drill, which must find the documents of the newest state. Returns its output, and how the source has changed. */

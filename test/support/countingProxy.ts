@@ -1,10 +1,7 @@
-/** An S3 storage with a long history, and a proxy that counts the requests to it. */
+/** A proxy that counts the requests to an S3 storage. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Gateway, relay, serveGateway } from './gateway.ts';
 import type { TestS3 } from './s3.ts';
-
-/** The full size is 1,000. */
-export const OLD_BACKUPS = Number(process.env['BELAY_OLD_BACKUPS'] ?? 60);
 
 export interface CountingProxy extends Gateway {
   /** `line` is the method and the decoded URL. */
