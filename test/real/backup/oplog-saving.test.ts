@@ -17,7 +17,7 @@ import {
   startWithDisk,
   untilRestore,
 } from '../../support/restores.ts';
-import { kill, type Stack } from '../../support/stack.ts';
+import { commandOf, kill, type Stack } from '../../support/stack.ts';
 
 let stack: Stack;
 let db: Database;
@@ -28,7 +28,7 @@ let mount: string | undefined;
 beforeAll(async () => {
   stack = await startWithDisk();
   const backup = { storage: 'disk', schedules: PBM_SCHEDULES, pitr: { enabled: true, oplogSpan: '1h' } };
-  db = await Database.create(stack, 'orders', { ...ONE_MEMBER, backup });
+  db = await Database.create(stack, 'orders', { ...ONE_MEMBER, members: 3, backup });
   backups = new Backups(db);
   base = (await backups.untilSummary(({ pitr }) => pitr === 'Running')).lastSuccessful!.name;
 });
@@ -36,6 +36,10 @@ afterAll(async () => {
   if (mount) execFileSync('umount', ['-l', mount]);
   await stack?.stop();
 });
+
+async function pbmAgentOf({ serviceId = '' }: { readonly serviceId?: string | undefined }): Promise<number> {
+  return (await backups.agents()).find((pid) => commandOf(pid).join().includes(serviceId))!;
+}
 
 test.runIf(process.getuid?.() === 0)(
   'a second storage may be named main, and mounted after pbm-agent started',
@@ -57,7 +61,7 @@ test('a restore saves the rest of the oplog although the slicer has died', async
   const time = Math.ceil(Date.now() / 1000) * 1000;
   await stack.until(() => Date.now() > time + 1000, 'the next second');
   await insert(db, 'shop.orders', [2]);
-  for (const pid of await backups.agents()) kill(pid);
+  for (const member of await db.members({ state: 'SECONDARY' })) kill(await pbmAgentOf(member));
   await restore(db, 'back', { backup: base });
   expect((await untilRestore(stack, 'back')).message).not.toContain('oplog');
   expect(await contents(db)).toEqual({});
