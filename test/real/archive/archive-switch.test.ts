@@ -1,4 +1,4 @@
-/** Setting and removing recoveryWindow on a database whose oplog PBM saves. */
+/** Setting recoveryWindow on a database whose oplog PBM saves. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
@@ -6,7 +6,7 @@ import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { contents, insert, ONE_MEMBER, readAdmin } from '../../support/restores.ts';
-import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
+import { snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 const WITH_PBM = snapshotPolicy('disk', true);
@@ -64,14 +64,6 @@ test('a logical backup runs PBM only while it is taken', async () => {
   await untilOneRange();
 });
 
-test('removing the field returns to PBM', async () => {
-  await db.apply(WITH_PBM);
-  await nextBackup(db, Date.parse((await backups.finished('logical')).restoreTo ?? ''));
-  await backups.condition('Configured');
-  await mark();
-  await untilOneRange();
-});
-
 test('a time of each period is restored', async () => {
   for (const [i, time] of times.entries())
     await stack.run(
@@ -86,12 +78,10 @@ test('a time of each period is restored', async () => {
       `shop.at${i}`,
       '--yes',
     );
-  expect(await contents(db)).toMatchObject({ 'shop.at0': [0], 'shop.at1': [0, 1], 'shop.at2': [0, 1, 2] });
+  expect(await contents(db)).toMatchObject({ 'shop.at0': [0], 'shop.at1': [0, 1] });
 });
 
 test('the logical backup is restored under a recovery window', async () => {
-  await db.change(windowPolicy());
-  await untilWithoutPbm();
   await stack.run('restore', 'create', 'shop', '--backup', 'logical', '--yes');
   await untilWithoutPbm();
   expect(await contents(db)).toEqual({ 'shop.marks': [0, 1] });

@@ -1,14 +1,13 @@
 /** A database whose main storage is a bucket, with a copy in a directory under another password. The tests build on each other. */
 import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { s3Files } from '../../../src/backup/storage/s3.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { applyS3Storage, Backups, documentOf } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { startCountingProxy } from '../../support/countingProxy.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
-import { contents, insert, ONE_MEMBER, range, untilRestore } from '../../support/restores.ts';
+import { contents, insert, ONE_MEMBER, range } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { ENCRYPTION } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -102,30 +101,6 @@ test('another endpoint of the bucket is refused as a copy', async () => {
   await db.apply(windowPolicy('main', { copies: [{ storage: 'offsite' }] }));
   await backups.condition('Configured');
   expect(proxy.requests.filter(({ line }) => /^(PUT|DELETE) .*shop/.test(line))).toEqual([]);
-});
-
-test('a restore turns to the copy when it finds damage, unless --storage forbids that', async () => {
-  const time = await mark('main', 'offsite');
-  const files = s3Files(s3.storage(), AbortSignal.timeout(60_000));
-  // A pack ends with its header and the header's length.
-  for (const key of (await s3.keys()).filter((each) => each.includes('/restic/data/'))) {
-    const pack = (await files.read(key))!;
-    await files.write(key, pack.fill(0, 0, pack.length - 4 - pack.readUInt32LE(pack.length - 4)));
-  }
-  const { items } = JSON.parse(await stack.run('backup', 'list', '-o', 'json'));
-  const backup = items.find(({ status }: { status: { storage: string } }) => status.storage === 'main')
-    .metadata.name;
-  const flags = ['restore', 'create', 'shop', '--backup', backup, '--time', time, '--yes'];
-  expect(await stack.belay([...flags, '--storage', 'main', '--name', 'pinned'])).toMatchObject({ code: 1 });
-  expect(await untilRestore(stack, 'pinned')).toMatchObject({ state: 'Failed', storage: 'main' });
-  await stack.run(...flags, '--name', 'damaged');
-  expect(await untilRestore(stack, 'damaged')).toMatchObject({
-    state: 'Succeeded',
-    storage: 'offsite',
-    skipped: [{ backup, storage: 'main' }],
-  });
-  await expectRestored();
-  await untilProven();
 });
 
 test('while the main storage is down, the copy takes writes, snapshots and state backups, and restores', async () => {

@@ -2,8 +2,7 @@
 // @module-tag sharding
 /** `belay restore find` on a sharded cluster, where one command writes to several oplogs. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startWithoutPbm } from '../../support/archive.ts';
-import { Backups } from '../../support/backups.ts';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import type { Database } from '../../support/database.ts';
 import {
   contents,
@@ -42,6 +41,7 @@ beforeAll(async () => {
     configServerCount: 1,
     mongosCount: 1,
   });
+  await db.change(windowPolicy('disk', { proof: { enabled: false } }));
   await makeMistakes(db, async () => {
     const to = await otherShard('shop');
     for (const name of ['shop.orders', 'shop.carts']) {
@@ -63,16 +63,6 @@ test('the copy of a collection has the documents of both shards', async () => {
   const [{ commands: [command = ''] = [] } = {}] = found;
   await runCommand(db, command);
   expect((await contents(db))[/--as (\S+)/.exec(command)?.[1] ?? '']).toEqual(range(201));
-});
-
-test('the proof restores a part of each replica set', async () => {
-  const { proof } = await new Backups(db).untilSummary(
-    ({ proof }) => proof?.state === 'Failed' || proof?.message.includes('replayed the oplog') === true,
-  );
-  expect(proof).toMatchObject({
-    state: 'Proven',
-    message: expect.stringContaining('shop-s1: restored a part'),
-  });
 });
 
 test('the restored cluster does not finish the drop', async () => {

@@ -7,6 +7,7 @@
  * and `BELAY_TEST_ARCHIVE=0` saves the oplog with PBM.
  */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { Backups } from '../../support/backups.ts';
 import {
   type Books,
   divideShards,
@@ -85,6 +86,16 @@ afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 test('the source has TLS and a constant sum, and was inside movePrimary', async () => {
   expect((await fixture.db.status()).connectionString).toContain('tls=true');
   expect({ total: books.total, moving }).toEqual({ total: TOTAL, moving: true });
+});
+
+test('the proof restores a part of each replica set', async () => {
+  const { proof } = await new Backups(fixture.db).untilSummary(
+    ({ proof }) => proof?.state === 'Failed' || proof?.message.includes('replayed the oplog') === true,
+  );
+  expect(proof).toMatchObject({
+    state: 'Proven',
+    message: expect.stringContaining('-s1: restored a part'),
+  });
 });
 
 test('a drill succeeds and leaves the source alone', async () => {

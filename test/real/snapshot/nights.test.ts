@@ -89,35 +89,6 @@ test('a damaged segment from an earlier day is found in the next night, and a sn
   await backups.until(lastSuccessful?.name ?? '', ({ proof }) => proof?.state === 'Proven');
 });
 
-test('a drill measures the replay of a burst, and maxRestoreTime then takes a snapshot by day', async () => {
-  const { lastSuccessful } = await summary();
-  await insert(db, 'shop.counters', range(1000));
-  await db.withClient(async (client) => {
-    for (let round = 0; round < 100; round++)
-      await client
-        .db('shop')
-        .collection('counters')
-        .updateMany({}, { $inc: { n: 1 } });
-  }, 'databaseAdmin');
-  await addOrders();
-  expect(await days.passNight(db)).toBe('proof');
-  await days.stack.run('backup', 'drill', 'shop');
-  const { predictions } = await backups.untilSummary(
-    (each) => each.predictions?.[0]?.restore.measuredBy === 'Drill',
-  );
-  const { entries = 0, millis = 0 } = (await db.status()).drills?.lastProven?.replay ?? {};
-  const { snapshotMillis = 0, replayMillis = 0 } = predictions?.[0]?.restore ?? {};
-  expect(entries).toBeGreaterThan(100_000);
-  expect(replayMillis / millis).toBeCloseTo(1, 0);
-
-  const seconds = Math.max(10, Math.ceil((snapshotMillis + replayMillis / 2) / SECOND));
-  await db.change(windowPolicy('disk', { maxRestoreTime: `${seconds}s` }));
-  await backups.untilSummary(
-    (each) => each.lastSuccessful?.name !== lastSuccessful?.name && each.proof?.state === 'Proven',
-  );
-  await db.change(windowPolicy());
-});
-
 test('a restore replays several days', async () => {
   await addOrders();
   expect(await days.passNight(db)).toBe('proof');

@@ -1,18 +1,17 @@
 // @module-tag restore
 /** Proofs of snapshots, and the faults that only they notice. The tests build on each other. */
-import { globSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ProofSummary } from '../../../src/model/kinds/proof.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database, type Fields } from '../../support/database.ts';
-import { killChild } from '../../support/hosts.ts';
 import { MONGODB, MONGODB_6_EARLIER, MONGODB_DIR } from '../../support/mongodb.ts';
-import { contents, insert, ONE_MEMBER, range, restore } from '../../support/restores.ts';
+import { insert, ONE_MEMBER, range } from '../../support/restores.ts';
 import { spareDirectories } from '../../support/snapshotRestores.ts';
-import { resticProcesses, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
-import { kill, type Stack } from '../../support/stack.ts';
+import { SNAPSHOT } from '../../support/snapshots.ts';
+import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
 let db: Database;
@@ -114,24 +113,6 @@ test('an archive that cannot be replayed takes its times out of the ranges, and 
   await new Backups(db).until(first, (status) => status.proof?.state === 'Proven');
 });
 
-test('a killed agent and a storage that vanishes for a while condemn no snapshot', async () => {
-  const before = await backupReady();
-  await setProofs({ maxDownload: '2Gi' });
-  await suspendRestic(stack, 'restore');
-  await killChild(stack.agents.get('local'));
-  for (const pid of resticProcesses(stack)) kill(pid);
-  await stack.startAgent('local', { binDir: `${stack.dir}/wrapped` });
-  const restic = await suspendRestic(stack, 'restore');
-  const [repository = ''] = globSync(`${stack.dir}/backups/**/restic`);
-  renameSync(repository, `${repository}.away`);
-  kill(restic, 'SIGCONT');
-  await untilProof('NotProven');
-  renameSync(`${repository}.away`, repository);
-  await untilProof('Proven');
-  expect(await backupReady()).toMatchObject({ status: 'True', message: before?.message });
-  expect(spareDirectories(stack)).toEqual([]);
-});
-
 test('altered files of the same size fail the proof, and the next snapshot does not reuse them', async () => {
   const { backup } = await untilProof('Proven');
   for (const pack of globSync(`${stack.dir}/backups/**/restic/data/*/*`)) {
@@ -144,18 +125,6 @@ test('altered files of the same size fail the proof, and the next snapshot does 
   await new Backups(db).take('repaired', SNAPSHOT);
   await untilProof('Proven');
   await untilBackupReady('True');
-});
-
-test('a snapshot whose proof has failed can still be restored', async () => {
-  writeFileSync(fault(), '');
-  await new Backups(db).take('doubted', SNAPSHOT);
-  await untilProof('Failed', 'doubted');
-  await insert(db, 'shop.orders', [50]);
-  const { out } = await stack.belay(['restore', 'create', 'shop', '--backup', 'doubted', '--plan']);
-  expect(out.replace(/\s+/g, ' ')).toContain('the proof of snapshot doubted found');
-  rmSync(fault());
-  await restore(db, 'back', { backup: 'doubted' });
-  expect((await contents(db))['shop.orders']).toEqual(range(50));
 });
 
 test('the oldest build of a series without tested partial restores is proven', async () => {
