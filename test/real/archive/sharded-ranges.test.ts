@@ -46,7 +46,7 @@ test('resharding ends the range, and a snapshot waits for its end', async () => 
     .command({ reshardCollection: 'shop.carts', key: { _id: 1, note: 1 }, numInitialChunks: 1 })
     .catch(String);
   expect(await rangeEnd('resharded')).toMatchObject({
-    rangeEndReason: 'a collection of shop was resharded or moved, which no restore can replay',
+    rangeEndReason: 'a collection was resharded or moved, which no restore can replay',
   });
   await backups.request('later', SNAPSHOT);
   // The end of the range also starts a base backup, which can be first in the queue.
@@ -64,8 +64,8 @@ test('a new shard ends the range, and the next snapshot has it', async () => {
   // The new shard must stay empty, so that the next test can remove it at once.
   await db.operate({ type: 'StopBalancer' });
   await db.change({ shardCount: 2 });
-  const { rangeEndReason, restorableUntil = '' } = await rangeEnd('later');
-  expect(rangeEndReason).toBe('a shard was added');
+  const { rangeEndCode, restorableUntil = '' } = await rangeEnd('later');
+  expect(rangeEndCode).toBe('ShardsChanged');
   const wider = await nextBackup(db, Date.parse(restorableUntil));
   expect((await backups.finished(wider)).snapshot?.parts).toHaveLength(3);
 });
@@ -76,7 +76,7 @@ test('a shard that is removed by hand ends the range, and fails the next snapsho
   const remove = async (): Promise<boolean> =>
     (await db.command({ removeShard: 'shop-s1' }))['state'] === 'completed';
   await stack.until(remove, 'the shard is removed');
-  expect(await rangeEnd(wider)).toMatchObject({ rangeEndReason: 'a shard was removed' });
+  expect(await rangeEnd(wider)).toMatchObject({ rangeEndCode: 'ShardsChanged' });
   await backups.request('without', SNAPSHOT);
   expect(await backups.finished('without')).toMatchObject({
     state: 'Failed',
