@@ -283,7 +283,13 @@ describe('B2.2 B2.6 a running member that is changed', () => {
         },
       },
     });
-    await change('db', { resources: null, podSpec: { podTemplate } });
+    // A former operator may still answer the webhook, and refuses the request with its limit.
+    await expect
+      .poll(() => belay.patch('mdb/db', { spec: { resources: null, podSpec: { podTemplate } } }), {
+        timeout: 120_000,
+        interval: 2_000,
+      })
+      .toContain('patched');
     await expect.poll(() => cacheOf('db-0').catch(() => 0), { timeout: 200_000, interval: 2_000 }).toBe(378);
     await belay.phase('mdb/db', 'Running');
   });
