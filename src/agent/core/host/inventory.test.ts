@@ -27,3 +27,17 @@ test('a volume on a separate disk is deleted, and lost+found is not a volume', a
   expect(inventory.volumeIds()).toEqual(['vol-2']);
   expect(readdirSync(disk).sort()).toEqual(['lost+found', 'vol-2']);
 });
+
+test('the folder that a wiped disk leaves behind is not a volume', () => {
+  const home = scratch();
+  onTestFinished(() => home.remove());
+  const inventory = new Inventory(openLayout(home.path), 'db1');
+  for (const id of ['kept', 'empty', 'formatted']) inventory.createVolume(id, OWNER, 0);
+  for (const id of ['empty', 'formatted']) {
+    const { folder } = inventory.volumePaths(id);
+    rmSync(folder, { recursive: true });
+    mkdirSync(id === 'empty' ? folder : join(folder, 'lost+found'), { recursive: true });
+    expect(inventory.volumeExists(id)).toBe(false);
+  }
+  expect(inventory.volumeIds()).toEqual(['kept']);
+});
