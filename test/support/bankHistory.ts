@@ -1,6 +1,5 @@
 /** Events between the bank's snapshot and the time that a test restores, and what they must leave behind. */
 
-import type { MongoClient } from 'mongodb';
 import { shardsOf, transfer } from './bank.ts';
 import { type ReplicaSet, withDeployment } from './comparison/deployment.ts';
 import type { Database, Fields } from './database.ts';
@@ -89,22 +88,4 @@ export const elect = (db: Database): Promise<void> =>
       );
     }
     await transfer(client, 1, 101);
-  });
-
-/** Each member has prepared its own files. */
-export const untilMembersAgree = (db: Database): Promise<unknown> =>
-  withDeployment(db, async ({ sets }) => {
-    const routing = ['shards', 'databases', 'collections', 'chunks'];
-    const hashOf = async (client: MongoClient): Promise<string> => {
-      const replies = await Promise.all([
-        client.db('bank').command({ dbHash: 1 }),
-        client.db('config').command({ dbHash: 1, collections: routing }),
-      ]);
-      return JSON.stringify(replies.map(({ md5, uuids }) => [md5, uuids]));
-    };
-    for (const { name, members } of sets.filter(({ members }) => members.length > 1))
-      await db.stack.until(
-        async () => new Set(await Promise.all(members.map(({ client }) => hashOf(client)))).size === 1,
-        `the members of ${name} have the same data`,
-      );
   });

@@ -8,7 +8,7 @@ import { MONGOSH } from './clients.ts';
 import { filesOf, MOMENT, missingLines, realMoments, type ShownCommand, trackedFiles } from './markdown.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 import { resticEnvironment } from './restic.ts';
-import { LONG, ROOT, Stack } from './stack.ts';
+import { BELAY, LONG, ROOT, Stack } from './stack.ts';
 
 /** The pages that are not generated. */
 export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
@@ -71,7 +71,7 @@ export function shell(
     HOME: home,
     XDG_CONFIG_HOME: path.join(home, 'config'),
     XDG_CACHE_HOME: path.join(home, 'cache'),
-    PATH: `${path.join(ROOT, 'bin')}:${process.env['PATH']}:${path.dirname(MONGOSH)}`,
+    PATH: `${path.dirname(BELAY)}:${process.env['PATH']}:${path.dirname(MONGOSH)}`,
     MONGOSH_FORCE_DISABLE_TELEMETRY_FOR_TESTING: '1',
     BELAY_SERVER: stack.server.url,
     BELAY_TOKEN: stack.server.token,

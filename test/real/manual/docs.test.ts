@@ -1,7 +1,7 @@
 /** The manual on real MongoDB; its pages also use MONGODB_7 and MONGODB_8_3. Select a page with `-t tasks/users.md`. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { MongoClient } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
 import { MINUTE } from '../../../src/base/units.ts';
@@ -15,7 +15,7 @@ import {
   BACKUPS_ONLY,
   BREAK_IN,
   DISASTER_RECOVERY,
-  expectCommandsToRunIn,
+  expectCommandsToRun,
   installation,
   isRun,
   LEAVE,
@@ -26,14 +26,8 @@ import {
   read,
   SITES_TUTORIAL,
   STANDALONE_TUTORIAL,
-  shell,
   UPGRADE_MONGODB,
 } from '../../support/pages.ts';
-import { BELAY, type Stack } from '../../support/stack.ts';
-
-/** The package starts in half the time of the source. */
-const shellIn = (stack: Stack, home: string) => (command: string) =>
-  shell(stack, home, `PATH='${dirname(BELAY)}':"$PATH"; ${command}`);
 
 const runnable = PAGES.filter((page) => commandsOf(read(page)).some(({ text }) => isRun(text)));
 
@@ -58,7 +52,7 @@ test.for(
   const stack = await installation(read(page));
   const home = prepareHome(join(stack.dir, 'home'), page);
   const commands = commandsOf(read(page)).filter(({ text }) => isRun(text));
-  await expectCommandsToRunIn(shellIn(stack, home), page, commands);
+  await expectCommandsToRun(stack, home, page, commands);
 });
 
 test(`${RESTORE}: after each procedure, a running client writes, and that write is restorable`, {
@@ -74,7 +68,7 @@ test(`${RESTORE}: after each procedure, a running client writes, and that write 
     .split(/^## /m)
     .filter((section) => commandsOf(section).length > 0);
   const follow = (section: string): Promise<void> =>
-    expectCommandsToRunIn(shellIn(stack, home), RESTORE, commandsOf(section), moments);
+    expectCommandsToRun(stack, home, RESTORE, commandsOf(section), moments);
   await follow(setUp);
   const client: MongoClient = await stack.connect('shop', 'shop-app');
   onTestFinished(() => client.close());
@@ -103,7 +97,7 @@ test(`${UPGRADE_MONGODB}: the clone runs the old series, with the writes from be
   const home = prepareHome(join(stack.dir, 'home'), UPGRADE_MONGODB);
   const [setUp = '', upgrade = '', goBack = '', finish = ''] = read(UPGRADE_MONGODB).split(/^## /m);
   const follow = (section: string): Promise<void> =>
-    expectCommandsToRunIn(shellIn(stack, home), UPGRADE_MONGODB, commandsOf(section));
+    expectCommandsToRun(stack, home, UPGRADE_MONGODB, commandsOf(section));
   const seriesOf = async (client: MongoClient): Promise<string> =>
     (await client.db('admin').command({ buildInfo: 1 }))['version'].slice(0, 3);
   await follow(setUp);
