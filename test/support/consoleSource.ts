@@ -7,8 +7,8 @@ const WEB = new URL('../../src/web/', import.meta.url);
 export const CONSOLE_SOURCE: ReadonlyMap<string, string> = new Map(
   readdirSync(WEB, { recursive: true, encoding: 'utf8' })
     .filter((file) => /(?<!\.test)\.tsx?$/.test(file))
-    // The console shares this client with the command line.
-    .concat('../api/latestTarget.ts')
+    // The console shares this client, and the rows of the remedies, with the command line.
+    .concat('../api/latestTarget.ts', '../model/remedies/actions.ts')
     .map((file) => [file, readFileSync(new URL(file, WEB), 'utf8')]),
 );
 
