@@ -31,9 +31,9 @@ isolated('discovery explains what blocks an adoption', import.meta.filename, () 
     blockersOf(await adopt(stack, uri, 'orders', '--dry-run', ...args));
 
   test.each([
-    ['Standalone', []],
-    ['NotInitiated', ['--replSet', 'rs0']],
-  ])('%s', async (code, args) => {
+    ['a standalone server without a login', 'LoginFailed', []],
+    ['a member before the initiation', 'NotInitiated', ['--replSet', 'rs0']],
+  ])('%s', async (_, code, args) => {
     const [port, data] = [await freePort(), path.join(stack.dir, code)];
     mkdirSync(data);
     const mongod = path.join(MONGODB_DIR, MONGODB, 'bin', 'mongod');

@@ -174,6 +174,13 @@ test(
     expect(await usersOf(db, key + cert)).toEqual(Array(3).fill('refused'));
 
     const keyfile = internalCluster('keyFile', { tls: { certsSecretPrefix: 'prod' } });
+    // With a keyfile, a member presents its server certificate to the others.
+    await expect(db.apply(keyfile)).rejects.toMatchObject({
+      problems: [{ message: expect.stringContaining('clientAuth') }],
+    });
+    const forBoth = await tlsFiles(second, { attributes, usages: ['serverAuth', 'clientAuth'] });
+    await stack.apply(secretOf('prod-live-cert', forBoth));
+    await untilServed(db, forBoth);
     await changeTo(db, keyfile, ['sendX509', 'sendKeyFile', undefined]);
     await expectAuthMode(db, 'keyFile');
     expect(await usersOf(db, memberPem(stack))).not.toContain('__system');
