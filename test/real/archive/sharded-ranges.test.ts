@@ -52,7 +52,8 @@ test('resharding ends the range, and a snapshot waits for its end', async () => 
   // The end of the range also starts a base backup, which can be first in the queue.
   const queued = await backups.until('later', ({ message = '' }) => /resharding|for backup /.test(message));
   const first = /for backup (\S+)/.exec(queued.message ?? '')?.[1] ?? 'later';
-  await backups.until(first, ({ message = '' }) => message.includes('resharding'));
+  // That backup can begin before the config server's agent has reported the resharding, and then waits for its lock.
+  await backups.until(first, ({ message = '' }) => /resharding|a DDL command is in the way/.test(message));
   await db.command({ abortReshardCollection: 'shop.carts' });
   await resharding;
   expect(await backups.finished('later')).toMatchObject({ state: 'Succeeded' });
