@@ -146,10 +146,10 @@ test("the copy's last snapshot cannot be deleted, although the main storage has 
   for (const { metadata, status } of items) {
     if (status.storage !== 'offsite') continue;
     const { code, err } = await stack.belay(['backup', 'delete', metadata.name, '--yes']);
-    // A continuation goes with its snapshot.
-    if (code !== 0 && !err.includes('does not exist')) refusals.push(err);
+    if (code !== 0) refusals.push(err);
   }
   expect(refusals).toEqual([
+    expect.stringContaining('continues from these files'),
     expect.stringContaining('to give up the undo'),
     expect.stringContaining('belay backup create shop --storage offsite'),
   ]);

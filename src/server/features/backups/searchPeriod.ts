@@ -15,15 +15,12 @@ import {
   gapWarnings,
   type SearchRange,
   searchRanges,
+  snapshotToExtend,
   uncertainPeriodsIn,
   uncertainPeriodWarning,
   uncoveredParts,
 } from '../../../mongodb/plan/protection/backup/catalog/searchRanges.ts';
-import {
-  byReach,
-  type Candidate,
-  reachOf,
-} from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { type Candidate, reachOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { SearchQuery, SearchResult } from '../../../protocol/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { awaitUpload } from '../../objects/uploadRequest.ts';
@@ -171,10 +168,7 @@ async function withLatestWrites(
       .map(deps.archiveEnds.current)
       .map((object) => ({ name: object.metadata.name, status: object.status ?? {}, object }));
   const backups = await list();
-  const newest = searchRanges(backups, name, database?.metadata.uid)
-    .flatMap(({ snapshots }) => snapshots)
-    .sort(byReach)
-    .at(-1);
+  const newest = snapshotToExtend(backups, name, database?.metadata.uid);
   if (newest === undefined || until <= reachOf(newest)) return backups;
   await awaitUpload(deps, newest.object);
   return list();

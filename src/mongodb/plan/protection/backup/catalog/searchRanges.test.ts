@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { formatMoment, HOUR } from '../../../../../base/units.ts';
-import { gapWarnings, searchRanges } from './searchRanges.ts';
+import { gapWarnings, searchRanges, snapshotToExtend } from './searchRanges.ts';
 import type { Candidate } from './selection.ts';
 
 const snapshot = (from: number, to: number, uid = 'own'): Candidate =>
@@ -33,4 +33,11 @@ test('each history is searched once, with a predecessor but no other database of
   expect(gapWarnings(ranges, 4 * HOUR, 9 * HOUR)).toEqual([
     expect.stringMatching(/T06:00:00Z to .*T07:00:00Z/),
   ]);
+});
+
+test('the newest writes are uploaded for a first snapshot that no oplog follows yet', () => {
+  const all = [snapshot(1, 2, 'lost'), snapshot(3, 3), snapshot(2, 8, 'other')];
+  expect(searchRanges([snapshot(3, 3)], 'shop', 'own')).toEqual([]);
+  expect(snapshotToExtend(all, 'shop', 'own')?.name).toBe('own-3');
+  expect(snapshotToExtend(all, 'shop')).toBeUndefined();
 });

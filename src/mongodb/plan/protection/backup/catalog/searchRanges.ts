@@ -4,7 +4,7 @@ import { joinPeriods, type Period } from '../../../../../base/uncertainTimes.ts'
 import { formatMoment, type Millis, SECOND } from '../../../../../base/units.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
 import { endPointOf, startPointOf, timeOf, uncertainPeriodsOf } from './restorePoints.ts';
-import { type Candidate, hasOplog } from './selection.ts';
+import { byReach, type Candidate, hasOplog } from './selection.ts';
 
 /** One history in one directory and format, by the seconds of its timestamps. */
 export interface SearchRange<T> {
@@ -16,6 +16,20 @@ export interface SearchRange<T> {
 const oplogOf = ({ status: { storage, prefix, continuous, source } }: Candidate): string =>
   JSON.stringify([storage, prefix, continuous, source?.replicaSets.map(({ name }) => name)]);
 
+const isSnapshotOf = (database: string, { status }: Candidate): boolean =>
+  status.state === 'Succeeded' && status.snapshot !== undefined && status.source?.name === database;
+
+/** The snapshot whose range an upload of the database's newest writes extends. No oplog need follow it yet. */
+export const snapshotToExtend = <T extends Candidate>(
+  all: readonly T[],
+  database: string,
+  uid?: string,
+): T | undefined =>
+  all
+    .filter((backup) => isSnapshotOf(database, backup) && backup.status.source?.uid === uid)
+    .sort(byReach)
+    .at(-1);
+
 /** Oldest first. `uid` is absent if the database no longer exists. */
 export function searchRanges<T extends Candidate>(
   all: readonly T[],
@@ -23,10 +37,7 @@ export function searchRanges<T extends Candidate>(
   uid?: string,
 ): readonly SearchRange<T>[] {
   const named = all
-    .filter(
-      ({ status }) => status.state === 'Succeeded' && status.snapshot && status.source?.name === database,
-    )
-    .filter(hasOplog)
+    .filter((backup) => isSnapshotOf(database, backup) && hasOplog(backup))
     .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo));
   const first = named.find(({ status }) => status.source?.uid === uid);
   const ranges: SearchRange<T>[] = [];
