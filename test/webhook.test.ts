@@ -306,3 +306,10 @@ test('an older FCV is refused only for a database that Belay would create empty'
     ['', expect.stringContaining('unless the project is in Ops Manager')],
   ]);
 });
+
+test("Belay's own fields are accepted while the project's server is unknown", async () => {
+  const resource = resourceOf({ backup: { storage: 'main', recoveryWindow: '14d' } });
+  const { problems, warnings } = await review(resource, undefined, readerOf(undefined));
+  expect(problems).toEqual([]);
+  expect(messages(warnings)).toContain('spec.backup: if the project is in Ops Manager: has no effect');
+});

@@ -13,7 +13,6 @@ import type { Reader } from './reader.ts';
 
 /** Well below the webhook's timeout. */
 const PROBE_LIMIT = 3 * SECOND;
-const UNLESS = 'unless the project is in Ops Manager';
 
 export async function checkAdmission(
   reader: Reader,
@@ -40,13 +39,26 @@ export async function checkAdmission(
   if (equalValues([belay.problems, belay.warnings], [other.problems, other.warnings])) return belay;
   const server = await probeServer(reader, resource).catch(() => undefined);
   if (server !== undefined) return server === 'kubernetes' ? belay : other;
-  // The project ConfigMap may be applied next, or its server may be down.
-  const certain = (message: object): boolean =>
-    [...other.problems, ...other.warnings].some((one) => equalValues(one, message));
-  const warnings = [...belay.problems.filter((one) => !certain(one)), ...belay.warnings].map((one) =>
-    certain(one) ? one : { path: one.path, message: `${UNLESS}: ${one.message}` },
-  );
-  return { ...other, warnings };
+  return forEitherServer(belay, other);
+}
+
+/**
+ * Refuses only a resource that both servers refuse, because the project ConfigMap may be applied next, or its server may be
+ * down. The reconciler checks the resource again when it knows the server.
+ */
+function forEitherServer(belay: Checked, opsManager: Checked): Checked {
+  if (belay.problems.length > 0 && opsManager.problems.length > 0) return belay;
+  const qualified = (messages: readonly Problem[], other: Checked, condition: string): readonly Problem[] =>
+    messages.map((one) =>
+      [...other.problems, ...other.warnings].some((each) => equalValues(each, one))
+        ? one
+        : { path: one.path, message: `${condition} the project is in Ops Manager: ${one.message}` },
+    );
+  const warnings = [
+    ...qualified([...belay.problems, ...belay.warnings], opsManager, 'unless'),
+    ...qualified(opsManager.problems, belay, 'if'),
+  ];
+  return { ...(belay.problems.length === 0 ? belay : opsManager), warnings };
 }
 
 export function memoryRefusals(reader: Reader, database: Database): readonly Problem[] {
