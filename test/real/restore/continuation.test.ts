@@ -183,7 +183,8 @@ test('proofs, drills and checks follow the path to the current data', { timeout:
 
   const { err } = await stack.belay(['backup', 'delete', snapshot, '--yes']);
   // After a quick restore, the two ranges touch and are named as one.
-  const [, lostUntil = ''] = /loses the restorable time from .* to (\S+)\n/.exec(err) ?? [];
+  const [, lostUntil = ''] = /loses the restorable time from .* to (\S+), because/.exec(err) ?? [];
   expect(Date.parse(lostUntil), err).toBeGreaterThan(restoredAt);
+  await stack.run('backup', 'delete', snapshot, '--yes', '--accept-loss', 'restorable-times');
   await backups.gone(proof?.backup ?? '');
 });
