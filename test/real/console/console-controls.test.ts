@@ -32,7 +32,7 @@ const SHOP = '/databases/default/shop';
 const MEANS = ['mouse', 'keyboard'] as const;
 const PASSWORD = 'a password for the snapshots';
 /** These POST requests change nothing, or are repeated without a click. */
-const POLLED = /dryRun|maintenance\/explain|\/refresh$/;
+const POLLED = /dryRun|maintenance\/explain|restore-targets|\/refresh$/;
 
 const errors: string[] = [];
 /** The changing requests since the last press, and all of them. */
@@ -218,6 +218,8 @@ describe.each(MEANS.slice(0, process.env['BELAY_ALL_KEYBOARD'] ? 2 : 1))('with a
     await page.keyboard.press('Escape');
     await send(button('Edit roles', row(name)), 'Save roles', { 'On database': 'crm' });
     await send(button('Reset password', row(name)), 'Reset password', confirming(name));
+    await send(button('Lock out', row(name)), 'Lock out', {}, () => button('Done', dialog()).waitFor());
+    await page.keyboard.press('Escape');
     await send(button('Delete', row(name)), 'Delete user', confirming(name));
     await shop.withClient(async (client) => {
       const { ended } = await startEndlessQuery(client);
