@@ -42,6 +42,8 @@ beforeAll(async () => {
   const logical = await nextBackup(db);
   // PBM begins to save the oplog from the newest backup, which must not be the second.
   await untilSaved(db, logical, await nextSecond());
+  // The first dump creates a collection, and PBM's replay would create it without the members' WiredTiger options.
+  await dumpOf(db);
   await withDeployment(db, async (deployment) => {
     const [admin, hidden] = [deployment.client.db('admin'), deployment.sets[0]!.members[1]!.client];
     await writePhysicalBackup(db, hidden, logical);
