@@ -161,7 +161,7 @@ test('after the loss of all hosts, the bucket has the writes until the last uplo
 });
 
 test('an outage that outlasts the oplog warns, ends the range and starts a snapshot', async () => {
-  await db.delete();
+  await stack.run('delete', 'mongodb', 'shop', '--accept-loss', 'writes', '--yes');
   db = await Database.create(stack, 'small', {
     ...SPEC,
     members: 1,

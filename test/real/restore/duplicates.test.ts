@@ -22,7 +22,7 @@ import { range } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { Stack } from '../../support/stack.ts';
 
-const [SMALL, LARGE] = [4_000, 18];
+const [SMALL, LARGE] = [4_000, 66];
 const DOCUMENTS = SMALL + LARGE;
 let stack: Stack;
 let s3: TestS3;
@@ -56,7 +56,7 @@ const backUp = (name: string, compression: string): Promise<BackupStatus> =>
         ),
       );
     const write = async (): Promise<void> => {
-      for (; running; moved++) await Promise.all([sleep(50), move(moved % SMALL)]);
+      for (; running; moved++) await Promise.all([sleep(20), move(moved % SMALL)]);
     };
     const taken = new Backups(db).take(name, { compression }).finally(() => {
       running = false;
