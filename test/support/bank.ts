@@ -171,21 +171,25 @@ async function betweenIndexCommits<T>(
       .firstBatch[1];
   const indexed = collection(client, 'indexed');
   await indexed.updateMany({ _id: { $gte: 100 } }, [{ $set: { tags: { $range: [0, 5_000] } } }]);
-  const built = indexed.createIndex({ tags: 1 });
-  while ((await listed(second)) === undefined) await sleep(5);
-  // The build waits for this transaction before it commits.
-  const result = await client.withSession(async (session) => {
-    session.startTransaction();
-    await indexed.updateOne({ _id: 100 }, { $set: { held: true } }, { session });
-    if ((await listed(second))?.['buildUUID'] === undefined) throw new Error('the index was built too fast');
-    await db.stack.until(
-      async () => (await listed(first))?.['name'] === 'tags_1',
-      'the first shard has the index',
-    );
-    return work();
-  });
-  await built;
-  return result;
+  for (let attempt = 0; attempt < 3; attempt++) {
+    const built = indexed.createIndex({ tags: 1 });
+    while ((await listed(second)) === undefined) await sleep(5);
+    // The build waits for this transaction before it commits.
+    const done = await client.withSession(async (session) => {
+      session.startTransaction();
+      await indexed.updateOne({ _id: 100 }, { $set: { held: true } }, { session });
+      if ((await listed(second))?.['buildUUID'] === undefined) return undefined;
+      await db.stack.until(
+        async () => (await listed(first))?.['name'] === 'tags_1',
+        'the first shard has the index',
+      );
+      return { result: await work() };
+    });
+    await built;
+    if (done) return done.result;
+    await indexed.dropIndex('tags_1');
+  }
+  throw new Error('the index was built too fast');
 }
 
 /** The transactions whose commit entries on this shard match. */

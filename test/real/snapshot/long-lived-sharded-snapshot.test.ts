@@ -49,6 +49,9 @@ const IN_MOTION = [
 ];
 const atRest = (differences: readonly string[]): readonly string[] =>
   differences.filter((line) => !IN_MOTION.some((pattern) => pattern.test(line)));
+/** MongoDB delays the range deletion of a migration that an election has interrupted, but only until the next election. */
+const DELETED_ORPHANS =
+  / (config\.rangeDeletions document|orphans awaiting deletion) bank\.accounts\b.*found none$/;
 
 async function expectBank(db: Database): Promise<void> {
   expect.soft(await readBooks(db)).toEqual(books);
@@ -108,7 +111,7 @@ test('a restore to the time equals the source, and so does its undo', async () =
   expect.soft(atRest(restored.differences)).toEqual([]);
   expect.soft(restored.reports['result']).toContain('index tags_1 of bank.indexed was still being built');
   await expectBank(fixture.db);
-  expect(await undo(fixture, restored)).toEqual([]);
+  expect((await undo(fixture, restored)).filter((line) => !DELETED_ORPHANS.test(line))).toEqual([]);
 }, 1_200_000);
 
 test("a clone from the bucket alone equals the source, and never connects to the source's servers", async () => {
