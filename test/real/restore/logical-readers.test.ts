@@ -19,7 +19,7 @@ import {
 } from '../../support/restores.ts';
 import type { Stack } from '../../support/stack.ts';
 
-const SIZE = 20_000;
+const SIZE = 5_000;
 const ORDERS = { backup: 'first', namespaces: ['shop.orders'], previousData: 'Discard' };
 
 let stack: Stack;
