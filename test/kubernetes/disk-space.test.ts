@@ -128,7 +128,7 @@ describe.skipIf(ownCluster() === undefined)('a small volume', () => {
     await onNode(`find ${DIRECTORY} -mindepth 1 -delete && mount -o remount,size=800m ${DIRECTORY}`);
     await kubectl(['patch', `pv/${CLASS}`, '-p', 'spec: {claimRef: null, capacity: {storage: 800Mi}}']);
     const storage = { class: CLASS, size: '800Mi', maxSize: '4Gi' };
-    await belay.apply(mongodb('orders', { members: 1, storage, dataSource: { storage: 'main' } }));
+    await belay.apply(mongodb('orders', { members: 1, storage, backup, dataSource: { storage: 'main' } }));
     await until('the claim', () => requested().catch(() => false));
     await untilRequested('2Gi');
     await expandTo(2_048);
