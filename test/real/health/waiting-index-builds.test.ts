@@ -77,7 +77,8 @@ test(
     process.kill(pid, 'SIGSTOP');
     const build = await startBuild('carts');
     try {
-      await untilProblems(db, CODE);
+      // The agent's last reading may still have the builds of the previous test.
+      await untilProblems(db, CODE, ([first]) => first?.message.includes('shop.carts') === true);
       await db.apply({ members: 1, memberConfig: [{ priority: 2 }] });
       await stack.until(async () => (await db.replicaSetConfig()).members.length === 1, 'the scale-down');
     } finally {
