@@ -106,7 +106,8 @@ test('a bucket that only restic cannot use fails, and the trial leaves nothing b
   denies = () => false;
   await applyS3Storage(stack, s3, 'policy', fields);
   await withReason('policy', 'Accessible');
-  expect(await s3.keys('policy/')).toEqual([]);
+  // A further check may be running.
+  await expect.poll(() => s3.keys('policy/'), { timeout: 20_000 }).toEqual([]);
 });
 
 test('an agent that is stopped during the trial first deletes its files', async () => {
