@@ -160,8 +160,8 @@ test.for([1, 2, 3, 4, 5, 6])('release 0.4.0 finds the same writes in new segment
   const writes = expected.writes.map((write) =>
     sets.length > 1 && write.kind !== 'dropDatabase' ? { ...write, copyable: true } : write,
   );
-  // Nor did it know runs, or say which counts are those of buckets.
+  // Nor did it know runs, or say which counts are those of buckets, where a burst ends and how its writes were made.
   const { smallWrites, ...found } = await finishScan(new Scan(query, HISTORY_PASSWORD), files, query);
-  const foundWrites = found.writes.map(({ buckets, sweep, ...write }) => write);
+  const foundWrites = found.writes.map(({ buckets, sweep, sources, until, ...write }) => write);
   expect({ ...found, writes: sorted(foundWrites) }).toEqual({ ...expected, writes: sorted(writes) });
 });
