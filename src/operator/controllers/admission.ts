@@ -44,7 +44,7 @@ export async function checkAdmission(
 
 /**
  * Refuses only a resource that both servers refuse, because the project ConfigMap may be applied next, or its server may be
- * down. The reconciler checks the resource again when it knows the server.
+ * down. A protection that would have no effect with Ops Manager then gets only a warning.
  */
 function forEitherServer(belay: Checked, opsManager: Checked): Checked {
   if (belay.problems.length > 0 && opsManager.problems.length > 0) return belay;
