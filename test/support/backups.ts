@@ -112,8 +112,8 @@ export class Backups {
     return this.#stack.server.api.request('POST', `${objectPath('backups', 'default', name)}/cancel`);
   }
 
-  async delete(name: string): Promise<void> {
-    await this.#stack.server.api.request('DELETE', objectPath('backups', 'default', name));
+  async delete(name: string, query: { acceptLoss?: string } = {}): Promise<void> {
+    await this.#stack.server.api.request('DELETE', objectPath('backups', 'default', name), { query });
     await this.gone(name);
   }
 

@@ -63,6 +63,7 @@ test("later snapshots become the database's own, and a snapshot that was waiting
   expect(await contents(db)).toEqual({ 'shop.marks': [1, 3] });
   const metadata = `${destination}/${pbmName}.snapshot.json`;
   expect(globSync(metadata)).toHaveLength(1);
-  await backups.delete('before-migration');
+  // The history after the restore continues from this snapshot's files.
+  await backups.delete('before-migration', { acceptLoss: 'restorable-times' });
   expect(globSync(metadata)).toEqual([]);
 });
