@@ -235,7 +235,7 @@ export interface Plan {
   readonly backup?: BackupPlan;
   /** The database itself has converged; `act` only changes MongoDBUsers. */
   readonly usersOnly?: boolean;
-  /** When a failed MongoDBUser is next retried. */
+  /** When the passing of time can next change the plan. */
   readonly retryAt?: Millis;
 }
 

@@ -142,3 +142,11 @@ export function dueSnapshots(input: PlannerInput): readonly BackupRequest[] {
     .sort((a, b) => lastAttempt(a) - lastAttempt(b))
     .flatMap((snapshots) => dueOnStorage(input, snapshots));
 }
+
+/** When to plan again for a proof that waits or has failed, because no event marks the end of its delay. */
+export function nextProofCheck(input: PlannerInput): Millis | undefined {
+  if (areProofsOff(input)) return undefined;
+  const isOpen =
+    dueSnapshots(input).length > 0 || provableSnapshots(input).some(({ status }) => hasFailedProof(status));
+  return isOpen ? input.now + FIRST_RETRY : undefined;
+}

@@ -4,6 +4,7 @@ import { DAY, GIB, HOUR, MIB, MINUTE } from '../../../../base/units.ts';
 import { continuationName } from '../../../../protocol/continuation.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
 import { patchObstacle } from '../../patches/preparation.ts';
+import { plan } from '../../plan.ts';
 import { timeOf } from '../backup/catalog/restorePoints.ts';
 import { isRenewalDue } from '../backup/catalog/schedules.ts';
 import { selectBackup } from '../backup/catalog/selection.ts';
@@ -118,6 +119,23 @@ test('a fault of the storage or the host condemns nothing, and is tried again on
   expect([db.problems, db.ranges.length]).toEqual([['ProofUnfinished'], 1]);
   db.wait(MINUTE);
   expect(db.prove()).toEqual(['0 on 2']);
+});
+
+test.each([
+  ['unfinished', OUTAGE],
+  ['failed', failed('Setup')],
+])('an idle database is planned again in time to repeat its %s proof', (_, outcome) => {
+  const db = new Proving();
+  const delay = (): number => {
+    const { observed, desired, state, now } = db.scene();
+    const steady = { ...observed, backup: { ...observed.backup!, isSteady: true } };
+    return plan(steady, desired, state, now).retryAt! - now;
+  };
+  db.prove(() => outcome);
+  expect(delay()).toBeLessThanOrEqual(MINUTE);
+  db.wait(MINUTE);
+  db.prove();
+  expect(delay()).toBeGreaterThan(MINUTE);
 });
 
 test.each<[string, Partial<MemberFacts>]>([

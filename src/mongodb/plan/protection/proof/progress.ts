@@ -24,6 +24,7 @@ import {
   awaitsOplog,
   dueSnapshots,
   isPostponed,
+  nextProofCheck,
   postponementOf,
   provableSnapshots,
   setupOf,
@@ -216,13 +217,15 @@ function stepsOf(input: PlannerInput, { member: { name: member }, facts }: Membe
     : [];
 }
 
-export const planProofs = (input: PlannerInput, plan: Plan): Plan =>
-  withJobSteps(
+export function planProofs(input: PlannerInput, plan: Plan): Plan {
+  const check = nextProofCheck(input);
+  return withJobSteps(
     input,
-    plan,
+    check === undefined ? plan : { ...plan, retryAt: Math.min(check, plan.retryAt ?? check) },
     { because: 'Backup', detail: 'prove a snapshot' },
     input.all.flatMap((view) => stepsOf(input, view)),
   );
+}
 
 export const PROOF_STEPS: StepTable<ProofStep> = {
   startProof: {
