@@ -49,7 +49,11 @@ test(
     await db.withClient((client) => fillIndexed(client, 'events'));
     damaged = await db.member({ name: (await backups.take('intact', SNAPSHOT)).snapshot!.member });
     await damageIndex(db, damaged, 'events');
-    await db.commandOn(damaged, { ping: 1 });
+    // Until Belay has seen the new process, the status is Ready from before, and a snapshot would use another member.
+    await stack.until(async () => {
+      const { startedAt, health } = await db.member({ name: damaged.name });
+      return startedAt !== damaged.startedAt && health === 'healthy';
+    }, `the restart of ${damaged.name}`);
     await db.ready();
     expect((await backups.take('tainted', SNAPSHOT)).snapshot?.member).toBe(damaged.name);
 
