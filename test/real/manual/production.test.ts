@@ -115,7 +115,7 @@ describe.runIf(canMount())('production', () => {
     await stack.untilReady('orders');
 
     // The monitor alerts when its heartbeats stop, so they must have arrived until then.
-    expect(monitor.requests.length).toBeGreaterThan(1);
+    await stack.until(() => monitor.requests.length > 1, 'a second heartbeat');
     await Promise.all([killChild(stack.server.process), killHost(stack, 'db1')]);
     await writes.insertOne({ without: 'db1' });
     expect(await writes.distinct('without')).toEqual(['db1', 'db3']);
