@@ -145,7 +145,7 @@ function suite(): void {
       };
     await expect
       .poll(whileFull('describe', 'mongodb', 'shop'), POLL)
-      .toMatch(/Status +Unknown: .*disk is full/);
+      .toMatch(/Status +Unknown.*\nPhase .*disk is full/);
     await expect.poll(whileFull('health'), POLL).toContain(`the volume at ${DATA} is full`);
     await container.stop('SIGKILL');
     fill();
