@@ -4,8 +4,7 @@ import type { DatabaseFailover, ReplicaSetFailover } from '../../../api/sites.ts
 import { pause } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
-import { succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
+import { listOwnFolders } from '../../../mongodb/effects/protection/backup/catalog/imports.ts';
 import type { PlannerInput } from '../../../mongodb/plan/core/planner.ts';
 import { destinationNames } from '../../../mongodb/plan/protection/backup/destinations.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -26,15 +25,13 @@ async function leadsOn(
   name: string,
   forced: readonly ReplicaSetFailover[],
 ): Promise<readonly Millis[]> {
-  const storage = await storages.resolve(desired.namespace, name, state.backupPrefix);
-  const { found } = succeeded(
-    await storages.run({ kind: 'list', storage }, storageHosts({ state }), LISTING_LIMIT),
-  );
-  const { archiveRanges } = found.find(({ prefix }) => prefix === '') ?? {};
-  if (archiveRanges === undefined) throw new Error('it has no archive of the database');
-  return forced.map(({ name: set, risk }) =>
-    Math.max(0, ...(archiveRanges[set] ?? []).map(({ end }) => end - Date.parse(risk?.lastWriteAt ?? ''))),
-  );
+  const folders = await listOwnFolders({ storages, desired, state }, name, LISTING_LIMIT);
+  const archives = folders.flatMap(({ archiveRanges }) => archiveRanges ?? []);
+  if (archives.length === 0) throw new Error('it has no archive of the database');
+  return forced.map(({ name: set, risk }) => {
+    const ends = archives.flatMap((ranges) => ranges[set] ?? []).map(({ end }) => end);
+    return Math.max(0, Math.max(...ends) - Date.parse(risk?.lastWriteAt ?? ''));
+  });
 }
 
 /** A primary with writes uploads at every interval. An archive that has stayed behind the survivors for longer needs no watching. */

@@ -2,9 +2,11 @@
 
 import { posix } from 'node:path';
 import { ignoring } from '../../../../../base/error.ts';
+import type { Millis } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Store } from '../../../../../engine/store.ts';
 import { storedNameOf } from '../../../../../model/kinds/backup.ts';
+import { parseDirectory } from '../../../../../protocol/backupDirectory.ts';
 import { storageLocation } from '../../../../../protocol/storage.ts';
 import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import type { DiscoveredBackup } from '../../../../plan/protection/backup/catalog/discovery.ts';
@@ -21,21 +23,36 @@ export interface Folder extends StoredBackups {
   readonly destination: string;
 }
 
+type Lister = Pick<Work, 'storages' | 'desired' | 'state'>;
+
 /** Lists the directories of a storage whose path begins with `start`, such as `default/orders-`. */
 export async function listFolders(
-  { storages, desired, state }: Work,
+  { storages, desired, state }: Lister,
   name: string,
   start: string,
+  limit?: Millis,
 ): Promise<readonly Folder[]> {
   const parent = posix.dirname(start);
   const storage = await storages.resolve(desired.namespace, name, parent);
   const command = { kind: 'list', storage, startingWith: posix.basename(start) } as const;
-  const { found } = succeeded(await storages.run(command, storageHosts({ state })));
+  const { found } = succeeded(await storages.run(command, storageHosts({ state }), limit));
   return found.map((folder) => ({
     ...folder,
     prefix: `${parent}/${folder.prefix}`,
     destination: `${storageLocation(storage)}/${folder.prefix}`,
   }));
+}
+
+/** Lists all directories of the database, oldest first. A restored state does not know those that began after its backup. */
+export async function listOwnFolders(
+  lister: Lister,
+  name: string,
+  limit?: Millis,
+): Promise<readonly Folder[]> {
+  const { first } = parseDirectory(lister.state.backupPrefix);
+  return (await listFolders(lister, name, first, limit))
+    .filter(({ prefix }) => parseDirectory(prefix).first === first)
+    .sort((a, b) => parseDirectory(a.prefix).since - parseDirectory(b.prefix).since);
 }
 
 export const highestTermIn = (folders: readonly StoredBackups[]): number =>

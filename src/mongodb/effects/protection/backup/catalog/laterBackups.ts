@@ -20,7 +20,7 @@ import type { Effect } from '../../../core/effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../../core/names.ts';
 import { done, type Work } from '../../../core/work.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
-import { type Folder, filesIdOf, highestTermIn, listFolders } from './imports.ts';
+import { type Folder, filesIdOf, highestTermIn, listOwnFolders } from './imports.ts';
 import { type BackupObject, backupsAmong, isBackupOf } from './objects.ts';
 
 /** Describes a backup in one of the database's directories as its own. Null if Belay cannot restore it. */
@@ -106,10 +106,7 @@ function expiredSince(
 
 export async function searchStorage(work: Work, { storage }: StepOf<'searchStorage'>): Promise<Effect> {
   const { store, object, desired, state } = work;
-  const { first } = parseDirectory(state.backupPrefix);
-  const folders = (await listFolders(work, storage, first))
-    .filter(({ prefix }) => parseDirectory(prefix).first === first)
-    .sort((a, b) => parseDirectory(a.prefix).since - parseDirectory(b.prefix).since);
+  const folders = await listOwnFolders(work, storage);
   const listed = folders.flatMap((folder) =>
     folder.backups.flatMap((backup) => describe(work, storage, folder, backup) ?? []),
   );
@@ -138,7 +135,7 @@ export async function searchStorage(work: Work, { storage }: StepOf<'searchStora
     }
   }
   for (const backup of expiredSince(work, listed, own.filter(onStorage))) await forgetBackup(work, backup);
-  const directory = folders.at(-1)?.prefix ?? first;
+  const directory = folders.at(-1)?.prefix ?? parseDirectory(state.backupPrefix).first;
   return done({ storageSearch: { directory, finished }, term: highestTermIn(folders) });
 }
 
