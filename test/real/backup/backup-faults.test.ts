@@ -94,7 +94,7 @@ describe('mistakes and killed processes:', () => {
     s3.freeze(false);
     expect((await backups.finished('waiting')).state).toBe('Cancelled');
     expect((await backups.finished('running')).state).toBe('Cancelled');
-    await expect(backups.cancel('running')).rejects.toThrow('has ended');
+    expect(await backups.cancel('running')).toMatchObject({ status: { state: 'Cancelled' } });
   });
 
   test('BKP-08 pbm-agent is killed; the backup fails with the cause, and the next succeeds', async () => {
