@@ -176,7 +176,7 @@ describe('a database', () => {
         (file) => file.endsWith(snapshot!.id) || file.startsWith(pbmName!),
       );
     expect(await own()).toEqual([`restic/snapshots/${snapshot?.id}`, `${pbmName}.snapshot.json`]);
-    await backups.delete(backup);
+    await backups.delete(backup, { acceptLoss: 'restorable-times' });
     expect(await own()).toEqual([]);
     await backups.condition('Configured');
   });
