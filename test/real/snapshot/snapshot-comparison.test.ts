@@ -22,6 +22,8 @@ const SPEC = {
 };
 /** The workload writes more than the oplog's size. The retention keeps the source's entries until they are saved. */
 const SMALL_OPLOG = { replication: { oplogSizeMB: 10 }, storage: { oplogMinRetentionHours: 1 } };
+/** A restore from another database would drop the workload's users. */
+const WITH_USERS = { users: 'Include' };
 let stack: Stack;
 let client: MongoClient;
 let source: Database;
@@ -104,7 +106,9 @@ afterAll(async () => {
 beforeEach(({ onTestFailed }) => onTestFailed(() => console.log(workload.log.join('\n'))));
 
 test('a snapshot equals its source', async () => {
-  expect(await restoreAndCompare(copy, { backup: 'idle' }, moments.snapshot.state)).toEqual(EQUAL);
+  expect(await restoreAndCompare(copy, { backup: 'idle', ...WITH_USERS }, moments.snapshot.state)).toEqual(
+    EQUAL,
+  );
 });
 
 test.each([
@@ -112,7 +116,7 @@ test.each([
   ['after a failover, with more oplog than its size', 'idle', 'last'],
 ] as const)('a time %s', async (_, backup, moment) => {
   const { time, state } = moments[moment];
-  expect(await restoreAndCompare(copy, { backup, pointInTime: time }, state)).toEqual(EQUAL);
+  expect(await restoreAndCompare(copy, { backup, pointInTime: time, ...WITH_USERS }, state)).toEqual(EQUAL);
   await copy.withClient(async (restored) => {
     for (const collection of await restored.db('shop').listCollections({ type: 'collection' }).toArray()) {
       const each = restored.db('shop').collection(collection.name);
