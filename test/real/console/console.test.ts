@@ -210,6 +210,7 @@ test('the topology follows a failover', async () => {
 });
 
 test('markup in a log line stays text', async () => {
+  await page.goto('/databases/default/orders');
   await link('Logs').click();
   await page.getByLabel('Filter').fill('injected');
   await sees('No recent line matches');
