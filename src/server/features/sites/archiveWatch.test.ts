@@ -10,22 +10,28 @@ const lostAt = scene.now - MINUTE;
 const risk = { missingMajority: true, lastWriteAt: new Date(lostAt).toISOString(), seconds: 60 };
 
 /** The signs on a storage whose known directory ends before the loss, and whose directory `growing` gets new segments. */
-function signsWith(growing) {
+function signsWith(growing: string) {
   let now = scene.now;
-  const folder = (prefix, end) => ({ prefix, backups: [], archiveRanges: { orders: [{ start: 0, end }] } });
+  const folder = (prefix: string, end: number) => ({
+    prefix,
+    backups: [],
+    archiveRanges: { orders: [{ start: 0, end }] },
+  });
   const storages = {
     resolve: async () => ({ path: '/backups' }),
     run: async () => ({ ok: true, found: [folder(known, lostAt - SECOND), folder(growing, now)] }),
   };
   const clock = {
     now: () => now,
-    at(time, callback) {
+    at(time: number, callback: () => void) {
       now = time;
       setImmediate(callback);
       return () => {};
     },
   };
-  return watchArchives({ storages, clock }, scene, [{ name: 'orders', action: 'Force', message: '', risk }]);
+  return watchArchives({ storages: storages as never, clock }, scene, [
+    { name: 'orders', action: 'Force', message: '', risk },
+  ]);
 }
 
 test.each([

@@ -26,7 +26,7 @@ async function leadsOn(
   forced: readonly ReplicaSetFailover[],
 ): Promise<readonly Millis[]> {
   const folders = await listOwnFolders({ storages, desired, state }, name, LISTING_LIMIT);
-  const archives = folders.flatMap(({ archiveRanges }) => archiveRanges ?? []);
+  const archives = folders.map(({ archiveRanges }) => archiveRanges).filter((each) => each !== undefined);
   if (archives.length === 0) throw new Error('it has no archive of the database');
   return forced.map(({ name: set, risk }) => {
     const ends = archives.flatMap((ranges) => ranges[set] ?? []).map(({ end }) => end);
