@@ -134,8 +134,8 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
     expect(read('memory.oom_control', 'oom_kill')).toBe(0);
   });
 
-  test('the least memory that is accepted is enough', async () => {
-    await plan(JOB_MEMORY.small + 16 * MIB).toContain('smaller buffers');
+  test('the least memory that is accepted, and the sort buffer of the index build, are enough', async () => {
+    await plan(JOB_MEMORY.small + 50 * MIB).toContain('smaller buffers');
     const result = await restore('--yes');
     expect(result, result.out + result.err).toMatchObject({ code: 0 });
     await expectRestored();
