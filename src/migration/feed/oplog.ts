@@ -6,7 +6,7 @@ import { inTime, rawBatches, rawDocuments } from '../../collections/cursor.ts';
 import { commitsEarlierEntries, isUncommitted } from '../../collections/oplog/prepared.ts';
 import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { RawDocument } from '../../collections/rawDocument.ts';
-import { OPLOG, oplogOf, STORAGE_STATS } from '../../driver/oplog.ts';
+import { despiteTruncation, OPLOG, oplogOf, STORAGE_STATS } from '../../driver/oplog.ts';
 import { hello } from '../commands.ts';
 import { Changes } from './changes.ts';
 import { afterLastWrite, nullIfRefused } from './commands.ts';
@@ -28,7 +28,7 @@ const positionOf = (entry: RawDocument): FeedPosition => ({
 
 async function findEntry(client: MongoClient, find: Document): Promise<RawDocument | undefined> {
   const command = { find: OPLOG, limit: 1, singleBatch: true, readConcern: { level: 'local' }, ...find };
-  return (await rawDocuments(client.db('local'), command))[0];
+  return (await despiteTruncation(() => rawDocuments(client.db('local'), command)))[0];
 }
 
 async function findPosition(client: MongoClient, find: Document): Promise<FeedPosition> {
