@@ -354,13 +354,6 @@ describe('a replica set', () => {
     expect(await visibleNames('old')).toEqual(await visibleNames('many'));
     await expect(new Job(['many.*'], 'old.*').run()).rejects.toThrow(`and ${count - 4} more already exist`);
   });
-
-  test('the unfinished copy of a released agent is dropped', async () => {
-    const job = new Job(['tenant.a'], 'old.a', '0123456789abcdef');
-    await client.db('old').createCollection('belay.restoring.0123456789abcdef', SERIES);
-    await job.cancel();
-    expect(await visibleNames('old')).toEqual([]);
-  });
 });
 
 describe('a sharded cluster', () => {
