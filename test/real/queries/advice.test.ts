@@ -61,10 +61,8 @@ async function report(collection: string, all = false): Promise<readonly SlowQue
   const selection = { period: HOUR, limit: 200, collection: `shop.${collection}`, all };
   for (;;) {
     const { queries, missing } = await server.reports.slowQueries(server.topology, selection);
-    // The agent repeats a sample that has timed out on a busy machine.
-    const isPending = queries.some(({ note }) => /still being sampled|did not respond/.test(note ?? ''));
-    if (missing.length === 0 && !isPending) return queries;
-    await setTimeout(200);
+    if (missing.length === 0 && !queries.some(({ note }) => note?.includes('still being sampled')))
+      return queries;
   }
 }
 

@@ -198,10 +198,16 @@ export class ClientPool {
   get(endpoint: Endpoint | PeerEndpoint, login: Login | null): MongoClient {
     const key = keyOf(endpoint, login);
     const kept = this.#kept.get(key) ?? { client: this.#open(key, endpoint, login), cancel: () => {} };
-    this.#kept.set(key, kept);
-    kept.cancel();
-    kept.cancel = this.#clock.at(this.#clock.now() + CLIENT_IDLE, () => this.#drop(key));
+    this.#keep(key, kept);
     return kept.client;
+  }
+
+  /** The next `get` opens a new client. This one closes when idle, because closing it now would fail the requests that share it. */
+  retire(client: MongoClient): void {
+    const [key, kept] = this.#kept.entries().find(([, each]) => each.client === client) ?? [];
+    if (key === undefined || kept === undefined) return;
+    this.#kept.delete(key);
+    this.#keep(crypto.randomUUID(), kept);
   }
 
   discard(endpoint: Endpoint | PeerEndpoint, login: Login | null): void {
@@ -220,6 +226,12 @@ export class ClientPool {
       if (this.#kept.get(key)?.client === client) this.#drop(key);
     });
     return client;
+  }
+
+  #keep(key: string, kept: Kept): void {
+    this.#kept.set(key, kept);
+    kept.cancel();
+    kept.cancel = this.#clock.at(this.#clock.now() + CLIENT_IDLE, () => this.#drop(key));
   }
 
   #drop(key: string): void {

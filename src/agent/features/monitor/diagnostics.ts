@@ -294,15 +294,15 @@ export class Diagnostics {
     if (config === null || process === '' || this.#closed)
       throw new BelayError('NotReady', 'the member is not running');
     const isRouter = config.product === 'mongos';
-    const attempt = ([login, ...others]: readonly Login[]): Promise<T> =>
-      work({ client: this.#clients.get(endpointOf(config), login ?? null), process, isRouter, config }).catch(
-        (failure) => {
-          if (!LOGIN_REFUSED.includes(codeOf(failure))) throw failure;
-          // The driver does not log a connection in again.
-          this.#clients.discard(endpointOf(config), login ?? null);
-          return others.length > 0 ? attempt(others) : Promise.reject(failure);
-        },
-      );
+    const attempt = ([login, ...others]: readonly Login[]): Promise<T> => {
+      const client = this.#clients.get(endpointOf(config), login ?? null);
+      return work({ client, process, isRouter, config }).catch((failure) => {
+        if (!LOGIN_REFUSED.includes(codeOf(failure))) throw failure;
+        // The driver does not log a connection in again.
+        this.#clients.retire(client);
+        return others.length > 0 ? attempt(others) : Promise.reject(failure);
+      });
+    };
     try {
       return await bounded(this.#options.clock, attempt(logins(config)), within);
     } catch (failure) {
