@@ -22,7 +22,8 @@ export function failoverEvents(
   if (!isWritable(after.health)) return silentMembers(all, before, after, now);
   const elected = all.find((view) => hasJustTakenOver(view, before));
   const ageMillis = elected?.database?.electedAfterMillis;
-  if (elected === undefined || ageMillis === undefined || showsOutageSince(before, now, ageMillis)) return [];
+  if (elected === undefined || ageMillis === undefined || showsOutageSince(before, after, now, ageMillis))
+    return [];
   const { name, replicaSet } = elected.member;
   const message = `the primary of ${replicaSet} did not answer for ${formatDuration(ageMillis)}, until ${name} was elected`;
   return [
@@ -38,12 +39,20 @@ const hasJustTakenOver = ({ member, database }: MemberView, { members, health }:
   health?.replicaSets.some(({ name }) => name === member.replicaSet) === true;
 
 /** The status had a planned interruption, or an outage that is not merely the end of a silent primary's timeout. */
-function showsOutageSince(status: MongoDBStatus, now: Millis, timeout: Millis): boolean {
+function showsOutageSince(
+  status: MongoDBStatus,
+  after: MongoDBStatus,
+  now: Millis,
+  timeout: Millis,
+): boolean {
   const { health, problems = [], members } = status;
   // The election after the return of a majority is as recent, but no member has fallen silent before it.
+  // Members that return have new faults too, which end with the election.
+  const hasFallenSilent = (member: string): boolean =>
+    faultySince(status, member) > now - 2 * timeout && Number.isFinite(faultySince(after, member));
   const isLate =
     problems.some(({ code, since }) => code === 'NoPrimary' && Date.parse(since) > now - timeout / 2) &&
-    members.some(({ name }) => faultySince(status, name) > now - 2 * timeout);
+    members.some(({ name }) => hasFallenSilent(name));
   return (
     health?.state === 'Interrupted' ||
     health?.problems.some((problem) => isOutage(problem) && (problem.expected || !isLate)) === true

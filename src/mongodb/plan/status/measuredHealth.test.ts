@@ -178,6 +178,12 @@ test.each<[string, MemberConditions, MemberConditions, readonly string[]]>([
     { 0: ELECTED[1] },
     [],
   ],
+  [
+    'the majority has returned before its last member',
+    { 0: { state: 'SECONDARY' }, 1: { state: 'SECONDARY' }, 2: { state: 'RECOVERING' } },
+    { 0: ELECTED[1] },
+    [],
+  ],
 ])('dates the outage if %s', (_, earlier, later, expected) => {
   const [after, now] = [situation(later), 2 * MINUTE];
   const before = statusOf(situation(earlier), now - SECOND);
