@@ -71,7 +71,9 @@ test('A13.7 a member moves to the named host', () =>
   db.underWrites(async () => {
     await startHost(stack, 'db4');
     const { name: member } = await db.member({ hostName: 'db2' });
-    await expect(stack.operate({ type: 'Move', member, host: 'db2' }, 'live')).rejects.toThrow(/db2/);
+    expect((await db.operate({ type: 'Move', member, host: 'db2' })).message).toContain(
+      'is already on host db2',
+    );
     await db.operate({ type: 'Move', member, host: 'db4' });
     await expectThreeVoters();
     expect((await db.members()).map((m) => m.hostName).sort()).toEqual(['db1', 'db3', 'db4']);
