@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { buildOf } from '../support/mongodb.ts';
-import { newRecord } from './costs.ts';
+import { costOf, newRecord } from './costs.ts';
 import { ROOT, TAGS, testFiles } from './files.ts';
 import { seriesIn } from './header.ts';
 import { historyText } from './record.ts';
-import { ciFiles, cpuSecondsOf, partOf, SHARES, validResults } from './selection.ts';
+import { ciFiles, cpuSecondsOf, partOf, SHARES, sharesOf, validResults } from './selection.ts';
 
 const read = (name: string) => readFileSync(`${ROOT}/${name}`, 'utf8');
 const FILES = testFiles();
@@ -26,6 +26,13 @@ test('every real and Kubernetes file, also a new one, is in the core or in exact
 test('by the recorded costs, the slow files of any run of CI take two cores at most 14 minutes', () => {
   for (let share = 1; share <= SHARES; share++)
     expect(cpuSecondsOf(ciFiles(SLOW, share)) / 2).toBeLessThan(14 * 60);
+});
+
+test('no file of a share takes over 15 minutes by itself', () => {
+  const slow = sharesOf(SLOW)
+    .flat()
+    .filter((file) => costOf(file).seconds > 15 * 60);
+  expect(slow.map(({ id }) => id)).toEqual([]);
 });
 
 test('the core has a recovery window', () => {

@@ -1,3 +1,4 @@
+// @module-tag nightly
 /** Causes each symptom of the disaster-recovery page, and runs the commands of its section. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag nightly
 // @module-tag backup
 /**
  * A database loses the larger of its two sites twice. The second failover restores a state backup from before the first.

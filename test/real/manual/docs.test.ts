@@ -1,3 +1,4 @@
+// @module-tag nightly
 /** The manual on real MongoDB; its pages also use MONGODB_7 and MONGODB_8_3. Select a page with `-t tasks/users.md`. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

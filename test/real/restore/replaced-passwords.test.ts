@@ -1,3 +1,4 @@
+// @module-tag nightly
 /** Clients try replaced passwords and a deleted user on every member, throughout a restore of each kind. */
 
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,3 +1,4 @@
+// @module-tag nightly
 /** Reading back, repairs and prunes on real restic and a real bucket, with damaged files and behind a gateway that lies. */
 
 import { randomBytes } from 'node:crypto';
