@@ -16,7 +16,7 @@ import { killChild } from '../test/support/hosts.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
 import { PASSWORD } from '../test/support/snapshots.ts';
 import type { Stack } from '../test/support/stack.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { type BenchResult, compared, cpuMillis, load, until } from './lib.ts';
 
 export const name = 'archive';
@@ -77,10 +77,7 @@ export async function measure(
   pidOf: () => number,
 ) {
   const db = await Database.create(stack, database, {
-    type: 'ReplicaSet',
-    members: 1,
-    version: VERSION,
-    maintenance: { interruption: 'Allowed' },
+    ...ONE_MEMBER,
     additionalMongodConfig: { replication: { oplogSizeMB: 990 + 4 * MEGABYTES } },
     ...policy,
   });

@@ -16,7 +16,7 @@ import { startS3 } from '../test/support/s3.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';
 import { ENCRYPTION } from '../test/support/snapshots.ts';
 import type { Stack } from '../test/support/stack.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { type BenchResult, compared, cpuMillisWithChildren, load, median, until } from './lib.ts';
 import { MEGABYTES, MONGOD, nextSecond, note, type Order, Orders } from './snapshot.part.ts';
 
@@ -88,13 +88,7 @@ export async function restore(database: Database, copy: string, spec: Fields): P
 }
 
 async function measure(stack: Stack, proxy: CountingProxy, label: string, megabytes: number): Promise<Cost> {
-  const database = await Database.create(stack, label, {
-    type: 'ReplicaSet',
-    members: 1,
-    version: VERSION,
-    maintenance: { interruption: 'Allowed' },
-    ...MONGOD,
-  });
+  const database = await Database.create(stack, label, { ...ONE_MEMBER, ...MONGOD });
   return database.withClient(async (client) => {
     const shop = client.db('shop');
     const orders = new Orders(shop.collection<Order>('orders'));

@@ -8,7 +8,7 @@ import { Database } from '../test/support/database.ts';
 import { restore } from '../test/support/restores.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';
 import type { Stack } from '../test/support/stack.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { type BenchResult, compared, load, median, sleep } from './lib.ts';
 import { MEGABYTES, MONGOD, note } from './snapshot.part.ts';
 
@@ -44,14 +44,7 @@ async function delayAfterRestore(
 }
 
 async function measure(stack: Stack, megabytes: number): Promise<Millis> {
-  const spec = {
-    type: 'ReplicaSet',
-    members: 1,
-    version: VERSION,
-    maintenance: { interruption: 'Allowed' },
-    ...MONGOD,
-  };
-  const db = await Database.create(stack, `size-${megabytes}`, spec);
+  const db = await Database.create(stack, `size-${megabytes}`, { ...ONE_MEMBER, ...MONGOD });
   return db.withClient(async (client) => {
     for (let n = 0; n < megabytes; n++)
       await client

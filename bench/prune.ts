@@ -13,7 +13,7 @@ import { Database } from '../test/support/database.ts';
 import { resticBuild } from '../test/support/restic.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';
 import { PASSWORD, SNAPSHOT } from '../test/support/snapshots.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { type BenchResult, compared, sleep } from './lib.ts';
 import { DOCUMENTS, MEGABYTES, MONGOD, note, type Order, Orders } from './snapshot.part.ts';
 
@@ -54,7 +54,7 @@ export async function run(): Promise<readonly BenchResult[]> {
   stack.patience = 20 * MINUTE;
   try {
     const database = await Database.create(stack, 'big', {
-      ...{ type: 'ReplicaSet', members: 1, version: VERSION, maintenance: { interruption: 'Allowed' } },
+      ...ONE_MEMBER,
       ...windowPolicy('disk', { archiveInterval: '10s', proof: { enabled: false } }),
       ...MONGOD,
     });

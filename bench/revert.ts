@@ -9,7 +9,7 @@ import { startWithoutPbm, windowPolicy } from '../test/support/archive.ts';
 import { Database, type Fields } from '../test/support/database.ts';
 import { searchOplog } from '../test/support/mistakes.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { fill, restore } from './collection-restore.ts';
 import { type BenchResult, compared, load, quantile, rssBytes, sleep } from './lib.ts';
 import { MEGABYTES, MONGOD, note, type Order, Orders } from './snapshot.part.ts';
@@ -97,13 +97,7 @@ export async function* run(): AsyncGenerator<BenchResult> {
   const stack = await startWithoutPbm();
   stack.patience = 20 * MINUTE;
   try {
-    const spec = {
-      type: 'ReplicaSet',
-      members: 1,
-      version: VERSION,
-      maintenance: { interruption: 'Allowed' },
-    };
-    const database = await Database.create(stack, 'shop', { ...spec, ...MONGOD });
+    const database = await Database.create(stack, 'shop', { ...ONE_MEMBER, ...MONGOD });
     await using client = await stack.connect('shop', 'databaseAdmin');
     const shop = client.db('shop');
     const [large, small] = [shop.collection<Order>('large'), shop.collection<Order>('small')];

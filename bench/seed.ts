@@ -6,7 +6,7 @@ import { startWithoutPbm, windowPolicy } from '../test/support/archive.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { type BenchResult, compared, cpuMillis, load, none, until } from './lib.ts';
 import { DOCUMENTS, MEGABYTES, MONGOD, note, type Order, Orders } from './snapshot.part.ts';
 
@@ -52,13 +52,7 @@ export async function run(): Promise<readonly BenchResult[]> {
   const stack = await startWithoutPbm();
   stack.patience = 30 * MINUTE;
   try {
-    const spec = {
-      type: 'ReplicaSet',
-      members: 1,
-      version: VERSION,
-      maintenance: { interruption: 'Allowed' },
-    };
-    const database = await Database.create(stack, 'big', { ...spec, ...MONGOD });
+    const database = await Database.create(stack, 'big', { ...ONE_MEMBER, ...MONGOD });
     return await database.withClient(async (client) => {
       const orders = client.db('shop').collection<Order>('orders');
       await new Orders(orders).fillTo(DOCUMENTS);

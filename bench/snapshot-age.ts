@@ -10,7 +10,7 @@ import { untilSaved } from '../test/support/comparison/restores.ts';
 import { Database } from '../test/support/database.ts';
 import { range } from '../test/support/restores.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { restore } from './collection-restore.ts';
 import { type BenchResult, compared, load, median } from './lib.ts';
 import { replace } from './seed.ts';
@@ -58,13 +58,7 @@ export async function run(): Promise<readonly BenchResult[]> {
   const stack = await startWithoutPbm();
   stack.patience = 30 * MINUTE;
   try {
-    const spec = {
-      type: 'ReplicaSet',
-      members: 1,
-      version: VERSION,
-      maintenance: { interruption: 'Allowed' },
-    };
-    const database = await Database.create(stack, 'big', { ...spec, ...MONGOD });
+    const database = await Database.create(stack, 'big', { ...ONE_MEMBER, ...MONGOD });
     const withOrders = (
       work: (orders: Collection<Order>) => Promise<void>,
       collection = 'orders',

@@ -6,7 +6,7 @@ import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
 import { range, restore } from '../test/support/restores.ts';
 import { snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER, VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, measured } from './lib.ts';
 import { note } from './snapshot.part.ts';
 
@@ -59,13 +59,7 @@ export async function* run(): AsyncGenerator<BenchResult> {
   const stack = await startWithPassword();
   stack.patience = 60 * MINUTE;
   try {
-    const database = await Database.create(stack, 'big', {
-      type: 'ReplicaSet',
-      members: 1,
-      version: VERSION,
-      maintenance: { interruption: 'Allowed' },
-      ...snapshotPolicy('disk', false),
-    });
+    const database = await Database.create(stack, 'big', { ...ONE_MEMBER, ...snapshotPolicy('disk', false) });
     await database.withClient(fill, 'databaseAdmin');
     note(`created ${COLLECTIONS} collections`);
     await new Backups(database).take('all', { type: 'snapshot' });

@@ -13,7 +13,7 @@ import { startS3 } from '../test/support/s3.ts';
 import { type SlowBucket, serveSlowBucket } from '../test/support/slowBucket.ts';
 import { applyPassword, ENCRYPTION, SNAPSHOT } from '../test/support/snapshots.ts';
 import { Stack } from '../test/support/stack.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { type BenchResult, compared, cpuMillisWithChildren, load, measured, sleep } from './lib.ts';
 import { randomUpdate, underUpdates, type Writes } from './scatteredUpdates.part.ts';
 import { MONGOD, note, type Order } from './snapshot.part.ts';
@@ -189,13 +189,7 @@ export async function* run(): AsyncGenerator<BenchResult> {
   try {
     await applyPassword(stack);
     await applyS3Storage(stack, { ...s3, endpointUrl: bucket.endpointUrl }, 'bucket', ENCRYPTION);
-    const spec = {
-      type: 'ReplicaSet',
-      members: 1,
-      version: VERSION,
-      maintenance: { interruption: 'Allowed' },
-    };
-    const database = await Database.create(stack, 'big', { ...spec, ...MONGOD });
+    const database = await Database.create(stack, 'big', { ...ONE_MEMBER, ...MONGOD });
     await using client = await stack.connect('big', 'big-app');
     await using admin = await stack.connect('big', 'clusterAdmin');
     yield* measure(database, new Trial(database, client, admin, bucket));

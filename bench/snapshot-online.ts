@@ -13,7 +13,7 @@ import { PBM_SCHEDULES } from '../test/support/pbmSchedules.ts';
 import { startWithPassword } from '../test/support/snapshotRestores.ts';
 import { suspendHold } from '../test/support/snapshots.ts';
 import { kill } from '../test/support/stack.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { type BenchResult, compared, cpuMillisWithChildren, load, median, quantile, sleep } from './lib.ts';
 import { MEGABYTES, MONGOD, note, type Order } from './snapshot.part.ts';
 
@@ -175,10 +175,7 @@ export async function run(): Promise<readonly BenchResult[]> {
   stack.patience = 20 * MINUTE;
   try {
     const database = await Database.create(stack, 'big', {
-      type: 'ReplicaSet',
-      members: 1,
-      version: VERSION,
-      maintenance: { interruption: 'Allowed' },
+      ...ONE_MEMBER,
       backup: policy('Online'),
       ...MONGOD,
     });

@@ -7,7 +7,7 @@ import { Database } from '../test/support/database.ts';
 import { range } from '../test/support/restores.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';
 import type { Stack } from '../test/support/stack.ts';
-import { VERSION } from './build.part.ts';
+import { ONE_MEMBER } from './build.part.ts';
 import { fill, restore } from './collection-restore.ts';
 import { type BenchResult, compared, load, median } from './lib.ts';
 import { MEGABYTES, MONGOD, note } from './snapshot.part.ts';
@@ -90,8 +90,7 @@ async function secondsOf(work: () => Promise<unknown>): Promise<number> {
 
 /** Only the large tenant is also measured with a transaction and a time series. */
 async function measure(stack: Stack, label: 'small' | 'large', megabytes: number): Promise<Cost> {
-  const spec = { type: 'ReplicaSet', members: 1, version: VERSION, maintenance: { interruption: 'Allowed' } };
-  const database = await Database.create(stack, label, { ...spec, ...MONGOD });
+  const database = await Database.create(stack, label, { ...ONE_MEMBER, ...MONGOD });
   return database.withClient(async (client) => {
     const collections = range(COLLECTIONS).map((n) => client.db('tenant').collection(`c${n}`));
     for (const collection of collections) await fill(collection, megabytes / COLLECTIONS);
