@@ -40,7 +40,9 @@ interface Cost {
   readonly proof: { readonly cpu: Millis; readonly readBytes: Bytes; readonly message: string };
 }
 
-const policyWith = (proof: Fields): Fields => windowPolicy('s3', { archiveInterval: '2s', proof });
+/** Without a period, a read-back follows each proof, and the proxy would count its bytes too. */
+const policyWith = (proof: Fields): Fields =>
+  windowPolicy('s3', { archiveInterval: '2s', proof: { readBackPeriod: '365d', ...proof } });
 const agentCpu = ({ agents }: Stack): Millis => cpuMillisWithChildren(agents.get('local')?.pid ?? 0);
 
 /** Each round has another limit, which makes a proof due. Returns the medians. */
